@@ -173,7 +173,7 @@ async fn list(client: &mut OzoneClient, address: &Address, json: bool) -> Result
     }
 }
 
-/// Adds up the files in a directory.
+/// Returns the total size and number of the files in a directory.
 async fn usage(client: &mut OzoneClient, target: &Target) -> Result<(u64, u64), FsError> {
     let entry = client.status(target.bucket(), &target.path).await?;
     if !entry.is_directory {

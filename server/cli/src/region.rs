@@ -1,5 +1,5 @@
-//! Region for which `trioxide admin` and `trioxide mc` sign their requests. A server accepts only
-//! signatures for its own region, and names this region when it refuses another one.
+//! Signing region for `trioxide admin` and `trioxide mc`. A server rejects requests that are signed
+//! for the wrong region, and reports the expected region in the error.
 
 use std::sync::OnceLock;
 
@@ -13,7 +13,7 @@ const DEFAULT: &str = "us-east-1";
 /// Maximum number of elements in an error response. Real ones have about ten.
 const MAX_ELEMENTS: usize = 100;
 
-/// Region of the server, which the first refused request reveals.
+/// The server's region, learned from the first rejected request.
 #[derive(Debug, Default)]
 pub(crate) struct ServerRegion(OnceLock<String>);
 
@@ -28,8 +28,8 @@ impl ServerRegion {
         let Some(expected) = expected_region(&response) else { return Ok(response) };
         // The server refused the signature, so it did not handle the request.
         let response = send(&expected).await;
-        // Only the first region is kept. A command that uses several servers still works, because
-        // each of them names its own region.
+        // Cache only the first region. A command that uses several servers still works, because
+        // each server's error reports the region to retry with.
         let _ = self.0.set(expected);
         response
     }
@@ -72,8 +72,9 @@ mod tests {
         Response::builder().status(status).body(Bytes::from(body)).expect("a response")
     }
 
-    /// Sends a request to a server in the region `own`, which refuses others with `refusal`.
-    /// Returns the status of the last response and the regions for which the client signed.
+    /// Sends a request to a server that accepts only the region `own` and otherwise responds with
+    /// `refusal`. Returns the status of the last response and the regions that the client signed
+    /// for.
     fn send(region: &ServerRegion, own: &str, refusal: &'static str) -> (u16, String) {
         let signed = RefCell::new(Vec::new());
         let sent = region.send(async |region: &str| {
@@ -93,7 +94,7 @@ mod tests {
             let region = ServerRegion::default();
             let result = |status: u16, signed: &str| (status, signed.to_owned());
             assert_eq!(send(&region, "eu-1", refusal), result(200, "us-east-1 eu-1"));
-            // Later requests use the region at once.
+            // Later requests use the right region on the first attempt.
             assert_eq!(send(&region, "eu-1", refusal), result(200, "eu-1"));
             // This server refuses even the region that it names, so the client gives up after two
             // requests.

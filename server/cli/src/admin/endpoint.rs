@@ -18,11 +18,11 @@ pub enum EndpointError {
     )]
     UnknownAuthority(String),
     #[error(
-        "{0} is not an admin listener but an S3 endpoint: the admin port is 19878 unless [admin] addr sets another one"
+        "{0} is not an admin listener but an S3 endpoint: the admin port is 19878 unless admin.addr overrides it"
     )]
     S3(String),
     #[error(
-        "{endpoint} is not an admin listener: its response ({status}) is not valid; the admin port is 19878 unless [admin] addr sets another one"
+        "{endpoint} is not an admin listener: its response ({status}) is not valid; the admin port is 19878 unless admin.addr overrides it"
     )]
     Stranger { endpoint: String, status: u16 },
     #[error("cannot reach {endpoint}: {why}")]
@@ -78,8 +78,8 @@ fn speaks_tls(answer: &Response<Bytes>) -> bool {
     answer.status() == StatusCode::BAD_REQUEST && !speaks_s3(answer) && text.contains("https")
 }
 
-/// Returns whether the response comes from an S3 endpoint. It sends the same request id header as
-/// an admin listener, but never JSON.
+/// Returns whether the response comes from an S3 endpoint. S3 endpoints and admin listeners both
+/// send a request id header, but S3 endpoints never send JSON.
 fn speaks_s3(answer: &Response<Bytes>) -> bool {
     let is_json = answer
         .headers()

@@ -11,7 +11,7 @@ use web_client::{Limits, WebClient, WebError, check_address};
 use super::endpoint::{Endpoint, EndpointError};
 use crate::args::HealthArgs;
 
-/// Limits for the request. A process that takes longer cannot serve clients either.
+/// Limits for the request. A process that misses this timeout is too slow to serve clients.
 const LIMITS: Limits = Limits { timeout: Duration::from_secs(5), max_bytes: 64 << 10 };
 
 #[derive(Debug, thiserror::Error)]

@@ -42,9 +42,9 @@ pub enum Command {
     /// Check whether the process on this machine is ready; containers use this as their health
     /// check
     Health(HealthArgs),
-    /// Check whether this machine keeps stored objects after a power failure
+    /// Check whether objects stored on this machine survive a power failure
     Selftest(SelftestArgs),
-    /// Prepare buckets with the commands of MinIO's client, for compose files that use it
+    /// Set up buckets with MinIO's `mc` commands, for existing compose files
     Mc(ClientArgs),
     /// Generate a join token, the one secret that the processes of a cluster share
     Token,
@@ -54,7 +54,7 @@ pub enum Command {
     Repair(RepairArgs),
     /// Print a completion script for your shell
     Completion { shell: clap_complete::Shell },
-    /// Write the man pages of all commands, for packages
+    /// Generate man pages for all commands, for packaging
     #[command(hide = true)]
     ManPages {
         /// Existing directory
@@ -221,7 +221,8 @@ pub enum RepairTool {
         /// Make the change; without this option, only report the damage
         #[arg(long)]
         yes: bool,
-        /// Allow the change for a cluster member. Its group may then lose acknowledged writes
+        /// Allow truncating the log of a cluster member. Its Raft group may lose acknowledged
+        /// writes
         #[arg(long, requires = "yes")]
         accept_loss: bool,
     },
@@ -365,8 +366,8 @@ pub enum OmCommand {
         #[arg(long)]
         to: Option<u64>,
     },
-    /// Confirm that the leader's clock is correct after a jump. Object locks and lifecycle rules
-    /// then follow it at once
+    /// Confirm that the leader's clock is correct after a jump, so that object locks and lifecycle
+    /// rules use the new time immediately
     ConfirmClock,
 }
 
@@ -441,8 +442,8 @@ pub enum AclCommand {
     /// Add rights
     Add {
         object: String,
-        /// user|group|world|anonymous:NAME:RIGHTS[ACCESS|DEFAULT]; RIGHTS are letters of rwcldxy, a
-        /// for all or n for none
+        /// user|group|world|anonymous:NAME:RIGHTS[ACCESS|DEFAULT]; RIGHTS is any combination of the
+        /// letters rwcldxy, or "a" for all or "n" for none
         #[arg(required = true)]
         entries: Vec<String>,
     },
@@ -529,7 +530,7 @@ pub enum AccountCommand {
         #[arg(long)]
         admin: Option<bool>,
     },
-    /// Delete an account with its keys; it must have neither buckets nor identities
+    /// Delete an account and its keys; the account must have no buckets or identities
     Delete {
         /// Id or number of the account
         id: String,

@@ -50,7 +50,7 @@ pub enum VolumeCommand {
         #[arg(long, value_name = "NUMBER", value_parser = objects)]
         objects: Option<Limit>,
     },
-    /// Give a volume to another account
+    /// Transfer a volume to another account
     Give { name: String, owner: String },
     /// Delete a volume that has no buckets
     Delete { name: String },
@@ -68,10 +68,10 @@ pub enum QuotaCommand {
     Set {
         /// VOLUME or VOLUME/BUCKET; S3 buckets are in the volume s3v by default
         target: String,
-        /// Maximum size, such as 10GiB; none removes the limit
+        /// Maximum size, such as 10GiB, or "none" to remove the limit
         #[arg(long, value_name = "SIZE", value_parser = bytes)]
         bytes: Option<Limit>,
-        /// Maximum number of objects; none removes the limit
+        /// Maximum number of objects, or "none" to remove the limit
         #[arg(long, value_name = "NUMBER", value_parser = objects)]
         objects: Option<Limit>,
     },

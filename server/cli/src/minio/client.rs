@@ -1,6 +1,5 @@
-//! `trioxide mc …`: the commands of MinIO's client that compose files and charts use to wait for a
-//! server and to prepare buckets. In the image for MinIO's compose files, this command is called
-//! `mc`.
+//! `trioxide mc …`: the subset of MinIO's client that compose files and Helm charts use to wait for
+//! a server and set up buckets. The MinIO-compatible image installs this command as `mc`.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -299,7 +298,7 @@ struct Client {
 }
 
 impl Client {
-    /// Stores a server after checking that it accepts the keys.
+    /// Saves an alias after checking that the server accepts its credentials.
     async fn add(&self, server: &Server) -> Result<String, ClientError> {
         check_address(&server.url)?;
         let url = server.url.trim_end_matches('/').to_owned();
@@ -340,7 +339,7 @@ impl Client {
             target.send(self, Method::DELETE, &format!("/{key}"), String::new()).await
         };
         if !recursive {
-            // Without a key, this request would delete the bucket.
+            // Without an object key, this request would delete the bucket.
             if target.key.is_empty() {
                 return Err(ClientError::NoKey(text.to_owned()));
             }
@@ -351,7 +350,8 @@ impl Client {
         let query = format!("?list-type=2&prefix={prefix}");
         let mut count = 0;
         loop {
-            // The previous keys are deleted, so each listing starts with the next ones.
+            // No marker is needed: the previous page has been deleted, so each listing returns new
+            // keys.
             let listing = target.send(self, Method::GET, &query, String::new()).await?;
             let keys = listed_keys(&listing)?;
             if keys.is_empty() {
@@ -500,7 +500,7 @@ impl Names {
     fn find(&self, name: &str) -> Result<Host, ClientError> {
         let variable = format!("MC_HOST_{name}");
         if let Ok(address) = std::env::var(&variable) {
-            // The error does not contain the address, because the secret key is a part of it.
+            // Keep the URL out of the error, because it contains the secret key.
             return host_in(&address).ok_or(ClientError::Variable(variable));
         }
         let local = || {
@@ -531,7 +531,8 @@ impl Names {
         Ok(names.iter().map(|(name, entry)| (name.clone(), host(entry))).collect())
     }
 
-    /// Changes the file. Ignores the result of `change`, which is the previous server.
+    /// Updates the alias file. Ignores the return value of `change`, which is the alias's previous
+    /// entry.
     fn change(
         &self,
         change: impl FnOnce(&mut BTreeMap<String, Host>) -> Option<Host>,

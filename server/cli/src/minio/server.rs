@@ -38,7 +38,8 @@ const KNOWN_VARIABLES: [&str; 8] = [
 const DOMAIN: &str = "MINIO_DOMAIN";
 const REGIONS: [&str; 3] = ["MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME"];
 
-/// Arguments of `minio server`. They are hidden, because `trioxide server` has its own.
+/// Arguments of `minio server`. They are hidden from the help, because `trioxide server` has native
+/// equivalents.
 #[derive(Debug, Default, PartialEq, Eq, Args)]
 pub struct ServerCompat {
     /// Directory for all data, as in MinIO
@@ -134,8 +135,8 @@ impl ServerCompat {
         Ok(Some(PathBuf::from(folder)))
     }
 
-    /// Uses the certificate in `--certs-dir`. MinIO serves without TLS if a file is missing there,
-    /// but then clients would send their data unencrypted, so this is an error here.
+    /// Uses the certificate in `--certs-dir`. A missing file is an error. MinIO falls back to plain
+    /// HTTP in that case, which would let clients send their data unencrypted.
     fn use_certificate(&self, config: &mut Config) -> Result<(), LoadError> {
         let Some(folder) = &self.certs_dir else { return Ok(()) };
         let file = |name: &str| {

@@ -15,7 +15,7 @@ const INTERVAL: Duration = Duration::from_millis(5);
 /// reading is not compared with the monotonic clock.
 const MAX_GAP_NS: i128 = 1_000_000;
 const MAX_JUMP_MS: u64 = 100;
-/// Start of 2026 in seconds since 1970. This release is newer.
+/// Start of 2026 in Unix time. An earlier time predates this release, so it must be wrong.
 const OLDEST: u64 = 1_767_225_600;
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -63,7 +63,7 @@ impl ClockReadings {
             );
         }
         if self.now < OLDEST {
-            let text = "its date is before 2026, so the requests of all clients would be refused";
+            let text = "the date is before 2026, so all client requests would be rejected";
             return Finding::problem(TOPIC, text, TIME_SERVICE);
         }
         if self.jump_ms > MAX_JUMP_MS {
@@ -71,17 +71,17 @@ impl ClockReadings {
             return Finding::warning(
                 TOPIC,
                 text,
-                "Use a single time service that adjusts it slowly.",
+                "Use a single time service that adjusts the clock gradually.",
             );
         }
         match self.is_synchronized {
-            Some(true) => Finding::ok(TOPIC, "it is synchronized and does not jump"),
+            Some(true) => Finding::ok(TOPIC, "synchronized, no jumps detected"),
             Some(false) => Finding::warning(
                 TOPIC,
-                "it is not synchronized. Requests are refused if it is wrong by 15 minutes",
+                "not synchronized. Requests are rejected if the clock is off by 15 minutes",
                 TIME_SERVICE,
             ),
-            None => Finding::ok(TOPIC, "it does not jump. Whether it is synchronized is unknown"),
+            None => Finding::ok(TOPIC, "no jumps detected, synchronization status unknown"),
         }
     }
 }
@@ -108,7 +108,7 @@ fn watch(stop: &AtomicBool) -> ClockReadings {
 }
 
 fn steady_ns() -> i128 {
-    // `Instant` hides a clock that goes backwards.
+    // Read the clock directly, because `Instant` would mask a backward step.
     let time = clock_gettime(ClockId::Monotonic);
     i128::from(time.tv_sec) * 1_000_000_000 + i128::from(time.tv_nsec)
 }

@@ -1,4 +1,4 @@
-//! Tries the file operations that the datanodes, the write-ahead log and the tables use.
+//! Probes the file operations that the datanodes, the write-ahead log and the tables rely on.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Write};
@@ -12,10 +12,10 @@ use rustix::io::Errno;
 use super::report::Finding;
 
 const PAGE: usize = 4096;
-/// Length of the longest file that is tried. Containers have about 5 GiB, and tables grow with the
-/// number of objects.
+/// Size of the largest test file. Containers are about 5 GiB, and tables grow with the number of
+/// objects.
 const LONG: u64 = 64 << 30;
-/// Number of files in the test with many files, and the maximum time for creating them.
+/// Number of files to create in the large-directory test, and the time limit for creating them.
 const MANY: u32 = 1000;
 const MANY_WITHIN: Duration = Duration::from_secs(10);
 
@@ -51,7 +51,7 @@ pub(super) fn try_all(folder: &Path, allows_long_files: bool) -> Vec<Tried> {
     let attempt = |feature: Feature| (feature, feature.attempt(folder).map_err(Failure::from));
     let mut tried =
         Vec::from([Replace, Lock, Reserve, PunchHole, ManyFiles, ReadBack].map(attempt));
-    // Without holes, the file system would fill the whole file with zeros.
+    // Without sparse file support, the file system would fill the whole file with zeros.
     if allows_long_files && tried.contains(&(PunchHole, Ok(()))) {
         tried.push(attempt(LongFile));
     }
@@ -104,21 +104,21 @@ pub(super) fn findings(tried: &[Tried]) -> Vec<Finding> {
     });
     let mut findings: Vec<Finding> = failed.collect();
     if findings.is_empty() {
-        let text = "all operations work that Trioxide needs, also with long files and many files";
+        let text = "all required operations work, including large files and large directories";
         findings.push(Finding::ok(TOPIC, text));
     }
     findings
 }
 
-/// Returns `None` if Trioxide works as well without the feature.
+/// Returns the finding for a missing feature, or `None` if Trioxide does not need the feature.
 fn failure_finding(feature: Feature, failure: &Failure) -> Option<Finding> {
     let consequence = match feature {
         Feature::Replace => "files cannot be replaced safely",
         Feature::Lock => "files cannot be locked, so two servers could use the same data",
         Feature::Reserve => "space cannot be reserved, so deletes may fail when the disk is full",
         Feature::PunchHole => "the space of deleted objects cannot be reused immediately",
-        Feature::ManyFiles => "many files in one directory do not work",
-        Feature::LongFile => "files of 64 GiB do not work",
+        Feature::ManyFiles => "a directory cannot hold many files",
+        Feature::LongFile => "64 GiB files are not supported",
         Feature::ReadBack => "synced data could not be read back from the disk",
     };
     match (feature, failure) {
@@ -129,7 +129,7 @@ fn failure_finding(feature: Feature, failure: &Failure) -> Option<Finding> {
         (_, Failure::Other(error)) => Some(Finding::problem(
             TOPIC,
             format!("{consequence}: {error}"),
-            "Check the kernel log (`dmesg`) for errors of the disk.",
+            "Check the kernel log (`dmesg`) for disk errors.",
         )),
         (_, Failure::Unsupported | Failure::Full) => {
             Some(Finding::problem(TOPIC, consequence, OTHER_FILE_SYSTEM))
@@ -232,7 +232,7 @@ fn read_back(folder: &Path) -> io::Result<()> {
     let start = buffer.as_ptr().align_offset(PAGE);
     let page = &mut buffer[start..start + PAGE];
     direct.read_exact(page)?;
-    expect(page == written, "the disk returned other data")
+    expect(page == written, "the data read back differs from the data written")
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Checks whether the file system keeps synced data.
+//! Checks whether the file system stores synced data durably.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -11,7 +11,7 @@ const GIB: u64 = 1 << 30;
 /// Free space below which a server soon refuses writes. It includes the reserve of a datanode, its
 /// ballast, and the logs.
 const MIN_FREE: u64 = 2 * GIB;
-/// Number of files for containers and logs. 10,000 containers hold about 45 TB.
+/// Minimum number of free inodes, for containers and logs. 10,000 containers hold about 45 TB.
 const MIN_FILES: u64 = 10_000;
 /// Number of file descriptors that a server needs for its default number of connections and for
 /// containers.
@@ -31,7 +31,7 @@ impl Limits {
         let space = statvfs(folder).ok();
         Self {
             free_bytes: space.as_ref().map(|space| space.f_bavail.saturating_mul(space.f_frsize)),
-            // Some file systems, such as btrfs, have no fixed number of files and report zero.
+            // Some file systems, such as btrfs, allocate inodes dynamically and report zero.
             free_files: space.filter(|space| space.f_files > 0).map(|space| space.f_favail),
             open_files: getrlimit(Resource::Nofile).current,
             file_bytes: getrlimit(Resource::Fsize).current,
@@ -63,7 +63,7 @@ impl Limits {
         if let Some(bytes) = self.file_bytes {
             findings.push(Finding::problem(
                 "limits",
-                format!("this process may not write files longer than {bytes} bytes"),
+                format!("this process cannot write files larger than {bytes} bytes"),
                 "Run `ulimit -f unlimited`, or remove the limit from /etc/security/limits.conf.",
             ));
         }
@@ -79,7 +79,7 @@ impl Limits {
         }
         if findings.is_empty() {
             findings
-                .push(Finding::ok("limits", "there is enough space, and enough files can be open"));
+                .push(Finding::ok("limits", "free space and the open file limit are sufficient"));
         }
         findings
     }

@@ -1,5 +1,4 @@
-//! `trioxide selftest`: checks whether this machine keeps Trioxide's promise that stored objects
-//! survive a power failure.
+//! `trioxide selftest`: checks whether objects stored on this machine survive a power failure.
 //!
 //! Each module measures one property and evaluates the result in a pure function. All files are in a
 //! separate directory, which is removed at the end (`folder`).
@@ -167,7 +166,7 @@ impl Examination {
             Err(error) => self.findings.push(Finding::problem(
                 "syncs",
                 format!("the test files could not be synced: {error}"),
-                "Free some space, or check the kernel log (`dmesg`) for errors of the disk.",
+                "Free some space, or check the kernel log (`dmesg`) for disk errors.",
             )),
         }
         let has_problem = self.findings.iter().any(|finding| finding.level == Level::Problem);

@@ -1,4 +1,4 @@
-//! Findings about this machine, and the page that shows them.
+//! Findings about this machine, and the report that presents them.
 
 use std::fmt::Write;
 use std::path::Path;
@@ -15,14 +15,14 @@ pub(super) struct Finding {
     advice: Option<String>,
 }
 
-/// Levels are in the order in which the page shows them.
+/// Severity of a finding, in report order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Level {
     /// Stored objects can be lost, or the server cannot run.
     Problem,
     /// This machine could not be tested completely.
     Untested,
-    /// Something works worse than it could. Stored objects are safe.
+    /// The setup is suboptimal, but stored objects are safe.
     Warning,
     Ok,
 }
@@ -31,7 +31,7 @@ pub(super) enum Level {
 pub(super) enum Verdict {
     /// There is no problem, and the machine has survived a power failure.
     Kept,
-    /// There is no problem, but the power has not failed yet.
+    /// No problem was found, but the power failure test has not been completed.
     Unproven,
     Broken,
 }

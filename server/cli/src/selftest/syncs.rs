@@ -16,7 +16,7 @@ const PAGE: usize = 4096;
 const PAGES: u64 = 256;
 const DURATION: Duration = Duration::from_secs(3);
 const WRITERS: u32 = 8;
-/// Even the fastest disks need more than 10 µs to store a page. A faster sync stores nothing.
+/// Even the fastest disks need more than 10 µs to persist a page, so a faster sync must be a no-op.
 const TOO_FAST: f64 = 100_000.0;
 const SLOW: f64 = 50.0;
 const LONG_PAUSE: Duration = Duration::from_secs(1);
@@ -49,7 +49,7 @@ impl SyncRates {
         if one > TOO_FAST {
             return Finding::problem(
                 TOPIC,
-                format!("{text}. This is faster than any disk, so they store nothing"),
+                format!("{text}. No disk is this fast, so syncs are being ignored"),
                 "Look for a setting or a library that turns off syncs, such as `eatmydata` or \
                  `sync=disabled`.",
             );

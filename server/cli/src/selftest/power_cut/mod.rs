@@ -1,8 +1,8 @@
 //! Checks whether synced data survives a real power failure.
 //!
-//! The first run writes numbered records and shows their numbers once they are synced. Meanwhile,
-//! the user pulls the plug. The next run looks for the records on the disk. The disk cannot know
-//! which number it had confirmed last, so the user has to remember it.
+//! The first run writes numbered records and prints each number once the record is synced.
+//! Meanwhile, the user pulls the plug. The next run checks which records survived. The user has to
+//! remember the last number printed, because the disk under test cannot be trusted to store it.
 
 mod records;
 
@@ -27,23 +27,23 @@ pub(super) enum PowerCut {
     NotTested,
     /// Another check has found a problem, so the answer would not matter.
     Skipped,
-    /// The time for pulling the plug has passed.
+    /// The test timed out before the power was cut.
     DidNotHappen,
     /// All records are there, but the machine has not restarted since they were written.
     NoRestart,
-    /// No record is missing before `last`, but the user has not said which number was confirmed.
+    /// All records up to `last` are present, but the user has not supplied `--last-seen`.
     Unconfirmed {
         last: u64,
     },
     Survived {
         last_seen: u64,
     },
-    /// The disk had confirmed all records up to `confirmed`, but does not have this one.
+    /// The disk acknowledged all records up to `confirmed`, but lost record `missing`.
     Lost {
         missing: u64,
         confirmed: u64,
     },
-    /// The user has seen numbers, but the directory has no records.
+    /// The user supplied `--last-seen`, but the directory has no records.
     NoRecords,
     /// The records could not be written or read.
     Failed(String),
@@ -65,7 +65,7 @@ impl PowerCut {
         outcome.map_or_else(|error| Self::Failed(error.to_string()), |()| Self::DidNotHappen)
     }
 
-    /// Returns whether the records have given a final answer.
+    /// Returns whether the result is conclusive.
     pub(super) fn is_final(&self) -> bool {
         !matches!(self, Self::Unconfirmed { .. })
     }
@@ -83,7 +83,7 @@ impl PowerCut {
                 "not tested because of the other problems",
                 "Solve them first, and run this command again.",
             ),
-            Self::DidNotHappen => Finding::untested(TOPIC, "the power did not fail in time", how),
+            Self::DidNotHappen => Finding::untested(TOPIC, "the power was not cut in time", how),
             Self::NoRestart => Finding::untested(
                 TOPIC,
                 "an earlier test was interrupted, but this machine has not restarted since",
@@ -113,11 +113,9 @@ impl PowerCut {
                 "Check whether it is the right directory, and whether its disk is mounted. If so, \
                  and if no earlier run has shown the result, the disk has lost synced data.",
             ),
-            Self::Failed(error) => Finding::problem(
-                TOPIC,
-                error,
-                "Check the kernel log (`dmesg`) for errors of the disk.",
-            ),
+            Self::Failed(error) => {
+                Finding::problem(TOPIC, error, "Check the kernel log (`dmesg`) for disk errors.")
+            }
         }
     }
 }
@@ -160,7 +158,7 @@ fn write_records(folder: &Path, data: &Path, time: Duration, stop: &AtomicBool) 
 fn instructions(data: &Path, time: Duration) -> String {
     format!(
         "\n\
-         Pull the plug of this machine now, within {} minutes. Do not shut it down.\n\
+         Unplug this machine within the next {} minutes. Do not shut it down.\n\
          The numbers below are records that the disk has confirmed. Remember the last one.\n\
          After the restart, run:\n\n  \
          trioxide selftest --data {} --last-seen NUMBER\n\n",

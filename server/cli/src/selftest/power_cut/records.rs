@@ -1,8 +1,8 @@
 //! Numbered records on the disk. A record is acknowledged once it has been synced to two files.
 //!
-//! One file is written in place, like the write-ahead log. The other one grows, like a container,
-//! and is followed by a new file when it is full. Together they show whether the disk keeps synced
-//! data, new file lengths, and new file names.
+//! One file is overwritten in place, like the write-ahead log. The other is append-only, like a
+//! container, and rolls over to a new file when it is full. Together they show whether synced data,
+//! file sizes and directory entries are durable.
 //!
 //! ```text
 //! test            text: the salt, and the id of the boot during which the records were written
@@ -21,7 +21,7 @@ const LOG_SLOTS: u64 = 1024;
 const FILE_SLOTS: u64 = 256;
 /// Number of files that are kept, including the current one.
 const FILES: u64 = 4;
-/// Number of latest records that are certainly in both places.
+/// Number of most recent records that are guaranteed to be in both kinds of file.
 pub(super) const KEPT: u64 = (FILES - 1) * FILE_SLOTS;
 
 const TEST: &str = "test";
@@ -84,7 +84,7 @@ fn data_path(folder: &Path, number: u64) -> PathBuf {
     folder.join(format!("data-{number}"))
 }
 
-/// Creates the next growing file under its final name, and removes the oldest one.
+/// Creates the next append-only file under its final name, and removes the oldest one.
 fn next_file(folder: &Path, number: u64) -> io::Result<File> {
     let temporary = folder.join("data.tmp");
     let file = create(&temporary)?;
@@ -111,13 +111,13 @@ fn encode(salt: u64, number: u64) -> Vec<u8> {
 /// Records that were found on the disk.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Found {
-    /// Id of the boot during which they were written.
+    /// Kernel boot id at the time that the records were written.
     pub(super) boot: u64,
     pub(super) log: BTreeSet<u64>,
     pub(super) data: BTreeSet<u64>,
 }
 
-/// Returns `None` if `folder` has no test.
+/// Reads the records. Returns `None` if no test was started in `folder`.
 pub(super) fn read(folder: &Path) -> io::Result<Option<Found>> {
     let text = match fs::read_to_string(folder.join(TEST)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -155,7 +155,7 @@ mod tests {
 
     #[test]
     fn the_latest_records_are_found_in_both_places() {
-        // In memory, because the test needs thousands of syncs.
+        // Use an in-memory file system, because the test performs thousands of syncs.
         let parent = tempfile::tempdir_in("/dev/shm").expect("a directory");
         let folder = parent.path().join("a/b");
         fs::create_dir(parent.path().join("a")).expect("made");
