@@ -1,5 +1,5 @@
-//! Users, key pairs and buckets that a configuration names. This module checks everything that can
-//! be checked without a call to another process.
+//! Users, key pairs and buckets declared in the configuration. This module performs all validation
+//! that does not need a call to another process.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -33,9 +33,9 @@ pub struct DesiredBucket {
     pub access: Option<PublicAccess>,
 }
 
-/// Whether to read the files and environment variables that the configuration names. Every process
-/// checks its configuration with `Later`, because the files may exist only on the machine of the
-/// process that creates the identities.
+/// Whether to read the files and environment variables that the configuration refers to. Validation
+/// uses `Later`, because it runs in every process, and the files may exist only on the machine that
+/// creates the identities.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reading {
     Now,
@@ -117,7 +117,8 @@ impl Secret<'_> {
             _ => {
                 return Err(DesiredStateError::given(
                     what,
-                    "access_key and secret_key go together: one of them is missing".to_owned(),
+                    "access_key and secret_key must be set together: one of them is missing"
+                        .to_owned(),
                 ));
             }
         };

@@ -111,7 +111,8 @@ pub(super) fn load(
     let mut table = match &document {
         Some((whence, text)) => {
             let parsed: Table = text.parse().map_err(|error| invalid(whence.clone(), &error))?;
-            // Check the file alone first, so that errors in it are reported with its name.
+            // Validate the file before applying overrides, so that its errors can include the file
+            // name.
             let alone = Config::deserialize(parsed.clone())
                 .map_err(|error| invalid(whence.clone(), &error))?;
             secrets = alone.secret_variables();
@@ -523,7 +524,7 @@ mod tests {
         for (text, told) in [
             (
                 "[[iam.user]]\nname = \"c\"\naccess_key = \"CKEY\"",
-                "iam.user \"c\": access_key and secret_key go together",
+                "iam.user \"c\": access_key and secret_key must be set together",
             ),
             (
                 "[[iam.user]]\nname = \"c\"\naccess_key = \"CKEY\"\nsecret_key = \"short\"",

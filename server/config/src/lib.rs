@@ -177,8 +177,8 @@ pub struct OzoneSection {
     pub service_id: String,
     /// Listener for file contents; `None` means port 9859 on the same address.
     pub data_addr: Option<SocketAddr>,
-    /// Host name or address that clients use for `data_addr`; `None` means the one that they used
-    /// for `rpc_addr`.
+    /// Host name or address that clients use to reach `data_addr`; `None` means the address that
+    /// they used to reach `rpc_addr`.
     pub data_host: Option<String>,
     /// Certificate of `data_addr`. The protocol of `rpc_addr` has no TLS.
     pub tls: TlsSection,
@@ -273,7 +273,7 @@ pub struct OmSection {
     /// Length of a day for lifecycle rules, for tests; `None` means a calendar day.
     pub lifecycle_day: Option<Span>,
     /// How long the clock must run steadily after a jump before object locks and lifecycle rules
-    /// follow it again.
+    /// trust it again.
     pub trust_clock_after: Span,
     /// Lets administrators manage an account's policies as if the account were an IAM user, by
     /// passing its id as the user name. Ceph does the same.
@@ -532,7 +532,7 @@ pub struct Bucket {
     /// Id of the owner; `None` means the root administrator.
     #[serde(default)]
     pub owner: Option<String>,
-    /// Access for everyone; `None` means that only a policy or ACL of the bucket can grant it.
+    /// Anonymous access to the bucket; `None` leaves it to the bucket's policy and ACL.
     #[serde(default)]
     pub access: Option<PublicAccess>,
 }
@@ -569,8 +569,8 @@ impl Config {
         Ok(self)
     }
 
-    /// Returns whether the operator has set a setting such as `gateway.region`, even if to its
-    /// default. Covers only settings that have an environment variable.
+    /// Returns whether the operator has explicitly set a setting such as `gateway.region`, even to
+    /// its default value. Covers only settings that have an environment variable.
     pub fn is_configured(&self, key: &str) -> bool {
         self.configured.contains(key)
     }

@@ -84,9 +84,9 @@ pub(super) fn add_buckets(table: &mut Table, list: &str) {
     }
 }
 
-/// Returns whether Kubernetes sets a variable with this name and value. It sets variables in a
-/// container for each service in its namespace. For a service named `trioxide` or `trioxide-s3`,
-/// these start with `TRIOXIDE_`, like Trioxide's own variables.
+/// Returns whether this variable was injected by Kubernetes, which sets variables for every service
+/// in the pod's namespace. For a service named `trioxide` or `trioxide-s3`, they start with
+/// `TRIOXIDE_`, like Trioxide's own variables.
 pub(super) fn is_from_kubernetes(name: &str, value: &str) -> bool {
     let words: Vec<&str> = name.split('_').collect();
     let is_number = |word: &str| word.parse::<u16>().is_ok();
