@@ -222,9 +222,9 @@ def test_buffered_responses_are_complete_when_the_server_stops(new_server, tmp_p
     s3.create_bucket(Bucket=name)
     s3.put_object(Bucket=name, Key="k", Body=body)
     path = s3.generate_presigned_url("get_object", Params={"Bucket": name, "Key": "k"}).split("/", 3)[3]
-    # Stop the server when only the end of a response is left in the TLS layer, and the kernel has
-    # accepted the rest. The kernel buffers a few megabytes and the TLS layer another 64 KiB, so
-    # steps of 48 KiB cannot skip this case.
+    # The goal is to stop the server while only the tail of a response is still buffered in the TLS
+    # layer. The kernel buffers a few megabytes and TLS another 64 KiB, so with sizes 48 KiB apart,
+    # at least one response hits this case.
     sizes = range(2 << 20, 5 << 20, 48 << 10)
     readers = []
     for size in sizes:
@@ -280,7 +280,7 @@ def test_a_server_does_not_start_with_an_unusable_certificate(new_server, tmp_pa
         spoil()
         assert ended(new_server(config=section("gateway", tmp_path)), why) == 1
     half = new_server(config=f'[gateway.tls]\ncert_file = "{tmp_path / "shown.pem"}"\n')
-    assert ended(half, "cert_file and key_file belong together") == 2
+    assert ended(half, "cert_file and key_file must be set together") == 2
 
 
 def test_administration_works_over_tls(new_server, tmp_path):

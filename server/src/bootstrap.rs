@@ -1,5 +1,5 @@
-//! Creates the accounts, identities, keys and buckets that the configuration names, and the root
-//! administrator. Applying the same configuration again changes nothing.
+//! Creates the root administrator and the accounts, identities, keys and buckets declared in the
+//! configuration. Applying the configuration is idempotent.
 //!
 //! An invalid entry prevents a single server from starting. A valid entry may be impossible to
 //! apply at the moment, for example because the owner of a bucket has been deleted. The server then
@@ -99,7 +99,7 @@ impl PendingConfig {
         Self { welcome: Some(welcome), ..self }
     }
 
-    /// Returns the message if it has not been printed yet.
+    /// Returns the welcome message if it has not been printed yet.
     pub(crate) fn take_welcome(&mut self) -> Option<Welcome> {
         self.welcome.take()
     }

@@ -1,6 +1,7 @@
-//! Opens the data directory of this process and checks that the last run used it too.
+//! Opens the data directory of this process, and guards against starting with an empty one by
+//! mistake.
 //!
-//! If the directory's file system is not mounted, the directory is empty, as before the first
+//! If the directory's file system is not mounted, the directory looks empty, just like on a first
 //! start. To tell the two cases apart, this module checks `/etc/fstab`. For file systems that are
 //! not listed there, set `data_must_exist`.
 

@@ -70,8 +70,8 @@ fn wal(dir: &Path, yes: bool, accept_loss: bool) -> Result<String, Failed> {
     Ok(text)
 }
 
-/// Returns what to do instead of truncating the log, if the log belongs to a cluster member. After
-/// a truncation, the member would still vote under its old id, and could help to elect a leader
+/// If the log belongs to a cluster member, returns advice on what to do instead of truncating it.
+/// After a truncation, the member would still vote under its old id, and could help elect a leader
 /// that lacks acknowledged writes.
 fn why_not_cut(dir: &Path) -> Result<Option<String>, Failed> {
     let dir = std::fs::canonicalize(dir)?;

@@ -22,8 +22,8 @@ use crate::process::{Failed, Parts};
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Minimum time between two log lines about the same certificate problem.
 const REPEAT_AFTER: Duration = Duration::from_secs(24 * 60 * 60);
-/// A warning is logged if the remaining lifetime is shorter than this. The certificate should have
-/// been renewed before that.
+/// A certificate that expires within this time triggers a warning, because it should already have
+/// been renewed.
 const SOON: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 /// A bound TCP listener, with TLS if it has a certificate.
@@ -34,7 +34,7 @@ pub(crate) struct Listener {
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TlsFileError {
-    #[error("{0}.tls: cert_file and key_file belong together: set both")]
+    #[error("{0}.tls: cert_file and key_file must be set together")]
     Half(&'static str),
     #[error("reading {path}: {source}")]
     Read { path: PathBuf, source: io::Error },
@@ -224,7 +224,7 @@ mod tests {
         let half = TlsSection { cert_file: Some("a".into()), key_file: None };
         assert_eq!(
             check(&half, "gateway").map_err(|error| error.to_string()),
-            Err("gateway.tls: cert_file and key_file belong together: set both".to_owned())
+            Err("gateway.tls: cert_file and key_file must be set together".to_owned())
         );
         assert!(check(&TlsSection::default(), "admin").is_ok());
     }

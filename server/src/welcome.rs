@@ -19,12 +19,12 @@ It prints its address, your keys and the next command. More help:
   trioxide server --help    options of the server
   trioxide --help           all commands";
 
-/// Log filter in a terminal, where the welcome message reports that the server has started. It
-/// excludes warnings from openraft, because one of them would appear before this message.
+/// Default log filter in a terminal, where the welcome message replaces the startup log lines. It
+/// hides openraft's warnings, one of which would otherwise precede the welcome message.
 const TERMINAL_LOG_LEVEL: &str = "warn,openraft=error";
 
-/// Limits the log to warnings and disables the audit log if they are written to a terminal, where
-/// they would hide the welcome message. Settings in the configuration take precedence.
+/// When writing to a terminal, logs only warnings and disables the audit log, so that the welcome
+/// message stays visible. Explicit settings take precedence.
 pub(crate) fn keep_terminal_readable(config: &mut Config) {
     if std::io::stderr().is_terminal() {
         config.log.level.get_or_insert_with(|| TERMINAL_LOG_LEVEL.to_owned());

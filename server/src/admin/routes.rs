@@ -98,8 +98,8 @@ pub(crate) struct Admin {
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(15);
 const CONTAINERS_PER_PAGE: u32 = 1000;
-/// Sized for health checks, scrapes and a few administrators. More connections are a mistake or an
-/// attack, and must not exhaust the file descriptors of the process.
+/// Sized for health checks, scrapes and a few administrators. Anything beyond that is a
+/// misconfiguration or an attack, and must not exhaust the process's file descriptors.
 const LIMITS: Limits = Limits {
     connections: 256,
     connections_per_address: 128,
@@ -231,7 +231,7 @@ impl Admin {
         if let Some(trace) = Trace::from_request(request) {
             trace.signed_by(&signer);
         }
-        // An S3 request never has a path below `/_console/`, so this check is not needed there.
+        // Skip this check for console requests: an S3 request never has a path under `/_console/`.
         if console_uri.is_none() && s3.are_of(request) {
             Err(Failure::of_s3())
         } else {

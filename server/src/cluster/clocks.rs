@@ -1,10 +1,10 @@
-//! The time that a cluster agrees on.
+//! Cluster time, which is derived from the clocks of several members.
 //!
-//! Signatures, tokens, object locks and lifecycle rules compare dates from different machines. To
-//! make a single wrong clock harmless, each process reads the clocks of the OM and SCM members that
-//! it may call, and uses the median of these clocks and its own. Between two readings, it advances
-//! the other clocks by its own monotonic clock, so wall clock jumps have no effect. A process uses
-//! its own clock as long as no majority contradicts it.
+//! Signatures, tokens, object locks and lifecycle rules compare timestamps from different machines.
+//! To tolerate a single wrong clock, each process polls the clocks of the OM and SCM members that
+//! it is allowed to call, and takes the median of those clocks and its own. Between polls, it
+//! extrapolates the remote clocks with its monotonic clock, so wall clock jumps have no effect. A
+//! process keeps using its own clock unless a majority disagrees with it.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -77,8 +77,8 @@ fn milliseconds(time: Timestamp) -> i64 {
     i64::try_from(time.0).unwrap_or(i64::MAX)
 }
 
-/// Returns the median of all clocks. With an even number of clocks, every time between the two
-/// middle ones is a median, and the one nearest to the process's own time is returned.
+/// Returns the median of all clocks. With an even number of clocks, returns this process's own
+/// time, clamped to the range between the two middle clocks.
 fn agree(own: i64, others: impl IntoIterator<Item = i64>) -> i64 {
     let mut all: Vec<i64> = others.into_iter().chain([own]).collect();
     all.sort_unstable();

@@ -417,7 +417,7 @@ impl LateService {
     }
 
     pub(crate) fn begin(&self, service: Arc<dyn Service>) {
-        assert_eq!(self.id, service.id(), "a service is reached under its own id");
+        assert_eq!(self.id, service.id(), "the service id must match its placeholder");
         let _ = self.service.set(service);
     }
 }
@@ -481,9 +481,9 @@ const WATCH_EVERY: Duration = Duration::from_secs(1);
 /// the other members.
 const CONFIRM_WITHIN: Duration = Duration::from_secs(2);
 
-/// Reports a member as ready while its group has a leader and it has caught up with that leader. A
-/// leader must also reach a majority: after losing contact, it still believes for a while that it
-/// leads.
+/// Reports a member as ready while its group has a leader and the member has caught up. A leader
+/// must also be able to reach a quorum, because a partitioned leader does not step down
+/// immediately.
 pub(crate) async fn watch_group(group: Group, ready: Arc<Readiness>) {
     loop {
         ready.set(match group.leader() {
@@ -525,7 +525,8 @@ pub(crate) async fn watch_readiness(
     }
 }
 
-/// Stages of a graceful shutdown: first the clients, then the roles that they use, then the log.
+/// Stages of a graceful shutdown: first the client-facing listeners, then the roles behind them,
+/// then the write-ahead log.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Stages {
     pub(crate) clients: Shutdown,

@@ -152,8 +152,8 @@ enum NextStep {
     Wait,
 }
 
-/// Decides how a member without an id gets one. `statuses` contains the other members that
-/// responded.
+/// Decides how a member without an id gets one. `statuses` holds the responses of the other
+/// members.
 fn plan_next_step(roster: &Roster, statuses: &BTreeMap<Endpoint, MembershipStatus>) -> NextStep {
     if statuses.values().any(MembershipStatus::knows_a_group) {
         return NextStep::Join;
@@ -297,7 +297,7 @@ impl GroupFormation {
                 Ok(status) => {
                     statuses.insert(other.clone(), status);
                 }
-                Err(error) => info!(%other, %error, "a member does not respond yet"),
+                Err(error) => info!(%other, %error, "a member is not responding yet"),
             }
         }
         statuses
@@ -394,8 +394,7 @@ impl GroupFormation {
 
     /// Asks the other members for admission until the leader confirms that this member is a voter.
     ///
-    /// The member cannot tell from its own log, because the log may lack the latest membership
-    /// change.
+    /// The member's own log is not authoritative, because it may lack the latest membership change.
     async fn ask_admission(
         self: Arc<Self>,
         group: Group,
@@ -412,7 +411,7 @@ impl GroupFormation {
                 {
                     Ok(()) => return,
                     Err(error) => {
-                        debug!(%other, %error, "another member does not confirm that this one is a voter")
+                        debug!(%other, %error, "a peer did not confirm that this member is a voter")
                     }
                 }
             }

@@ -145,8 +145,8 @@ pub(crate) async fn enter_as_scm(
         identity.store(contact.folder)?;
         return Ok(ScmIdentity { identity, authority });
     }
-    // While this SCM asks the others for a certificate, answer their requests with the error that
-    // this SCM has no CA.
+    // While this SCM is still asking the others for a certificate, answer their enrollment requests
+    // with a "no CA" error.
     let waiting = shutdown.child();
     let answering = report_no_authority(&contact, clock, entropy, &waiting).await?;
     let found = ask_other_scms(&contact, shutdown).await;
@@ -254,7 +254,7 @@ async fn report_no_authority(
     entropy: &Arc<dyn Entropy>,
     waiting: &Shutdown,
 ) -> Result<tokio::task::JoinHandle<()>, ObtainIdentityError> {
-    // Nobody trusts this certificate, but enrolling clients do not check it.
+    // A throwaway certificate is enough, because enrolling clients do not verify it.
     let nobody = ClusterCa::generate(ClusterId::from_u128(entropy.u128()), clock.now())?;
     let tls = pki::Tls::new(nobody.issue(
         PeerRole::Scm,

@@ -127,7 +127,7 @@ impl Start {
         Ok(Members::new("om", &self.config.om.nodes)?)
     }
 
-    /// Introduces this process to other members, and compares its clock with theirs.
+    /// Announces this process to the other members, and compares its clock with theirs.
     fn meet(&self, role: PeerRole, members: Vec<Endpoint>, pool: &Pool) {
         let (name, connect) =
             (if role == PeerRole::Om { "OM" } else { "SCM" }, pool.expecting(role));
@@ -373,9 +373,9 @@ pub(crate) async fn datanode(config: Config, parts: Parts) -> Result<(), Failed>
     let more = [("rpc", section.rpc_addr), ("admin", admin_listener.tcp.local_addr()?)];
     start.describe(ServiceKind::Datanode, ("data", section.data_addr), &more)?;
     start.meet(PeerRole::Scm, start.scms()?.endpoints(), &pool);
-    // Also read the clocks of the OMs. With the three SCMs alone, a machine that runs a datanode
-    // and an SCM would have two of the four clocks, so the other two could not outvote it. A
-    // datanode does not need the OMs for anything else, so a configuration without them is valid.
+    // Also poll the OMs' clocks. With only the three SCMs, a machine that runs both a datanode and
+    // an SCM would supply two of the four clocks and could not be outvoted. The datanode needs the
+    // OMs for nothing else, so they are optional in its configuration.
     let oms = start.oms().map(|oms| oms.endpoints()).unwrap_or_default();
     start.meet(PeerRole::Om, oms, &pool);
 

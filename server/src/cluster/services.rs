@@ -1,9 +1,8 @@
 //! The live processes of the cluster.
 //!
-//! Every few seconds, each process introduces itself to the OM and SCM members that it may call.
-//! They reply with all processes that they know, and how long ago they last heard from each. Each
-//! process therefore learns about all others within a few seconds of its start, and nothing is
-//! stored.
+//! Every few seconds, each process announces itself to the OM and SCM members that it is allowed to
+//! call. Each member replies with the processes that it knows and when it last heard from them. A
+//! new process therefore discovers all others within seconds, without any persistent state.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
@@ -20,14 +19,14 @@ use types::{Endpoint, Millis, RequestId, SteadyTime};
 
 const INTRODUCE_EVERY: Duration = Duration::from_secs(3);
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
-/// A process that has not been heard from for this long counts as stopped. By then, it has missed
-/// several introductions.
+/// A process is considered stopped after this long without an announcement. The timeout spans
+/// several announcement intervals.
 const LIVE: Millis = Millis(12_000);
 
 rpc::service! {
-    /// Tells processes about each other.
+    /// Service discovery between the processes of a cluster.
     pub trait Introductions = 5, client IntroductionsClient, server IntroductionsServer {
-        /// Introduces the caller. Returns all live processes that the member knows, with the time
+        /// Announces the caller. Returns all live processes that the member knows, with the time
         /// since each was last heard from.
         1 introduce(ServiceInfo) -> Vec<(ServiceInfo, Millis)>,
             rejects Never, from [Om, Scm, Datanode, Gateway];
@@ -97,7 +96,8 @@ impl KnownServices {
         })
     }
 
-    /// Sets the description of this process. Until then, it does not introduce itself.
+    /// Sets the description of this process. The process does not announce itself until this is
+    /// set.
     pub(crate) fn set_own(&self, own: ServiceInfo) {
         let _ = self.own.set(own);
     }
@@ -108,7 +108,7 @@ impl KnownServices {
         let _ = self.group.set(group);
     }
 
-    /// Introduces this process to the members periodically until shutdown.
+    /// Announces this process to the members periodically until shutdown.
     pub(crate) fn introduce_to(
         self: &Arc<Self>,
         members: &[Endpoint],

@@ -29,8 +29,8 @@ impl Hosts {
 
     /// Returns whether the console accepts requests for this host.
     ///
-    /// It never accepts a bucket's host name. There, `/_console/api/secret` is the path of an
-    /// object, so a signed S3 request could be mistaken for an administration request.
+    /// A bucket's virtual host is never accepted. On such a host, `/_console/api/secret` is an
+    /// object path, so a signed S3 request could be mistaken for an administration request.
     pub(super) fn accept<B>(&self, peer: &Peer, request: &Request<B>) -> bool {
         if self.buckets.host_names_bucket(request.uri(), request.headers()) {
             return false;

@@ -7,11 +7,11 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-/// Divisor of the machine's memory: a process gets a quarter of it, because a machine often runs
-/// one process of each of the four roles.
+/// By default, a process gets a quarter of the machine's memory, because a machine often runs all
+/// four roles.
 const PART_OF_MACHINE: u64 = 4;
-/// Minimum budget in bytes if the budget is a fraction of the machine's memory. On a small machine,
-/// a quarter would be too little.
+/// Lower bound for the default budget, in bytes. A quarter of a small machine's memory would be too
+/// little.
 const MIN_OF_MACHINE: u64 = 512 << 20;
 
 /// Budget of this process in bytes, and where it comes from.

@@ -18,8 +18,8 @@ pub(crate) const MIN_BUDGET: u64 = 192 * MIB;
 /// Memory of an idle process: code, threads, the allocator's reserve.
 const BASE: u64 = 72 * MIB;
 
-/// Divisor of the budget: one eighth of it stays unassigned, because a cgroup's limit also includes
-/// socket buffers and page cache that the kernel cannot free at once.
+/// One eighth of the budget is left as headroom, because a cgroup's limit also covers socket
+/// buffers and page cache that the kernel cannot reclaim immediately.
 const KERNEL_PART: u64 = 8;
 
 /// Memory that each consumer in this process may use.

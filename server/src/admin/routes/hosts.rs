@@ -50,15 +50,15 @@ impl S3Hosts {
     }
 }
 
-/// Returns whether a process on this machine sent this loopback request directly: the request's
-/// host is an IP address or `localhost`, and no proxy forwarded it.
+/// Returns whether this loopback request came directly from a local process: its host is an IP
+/// address or `localhost`, and no proxy forwarded it.
 ///
 /// Other host names are refused because of DNS rebinding: a web page can make its own domain
 /// resolve to this machine, and the browser then sends that domain as the host.
 ///
-/// HTTP/1.0 requests are treated as forwarded, too. Metrics scrapers do not use this version, but
-/// nginx does by default up to version 1.29.6. Nothing else reveals such a proxy: it sends this
-/// listener's address as the host, and adds no header.
+/// HTTP/1.0 requests are also treated as forwarded. Metrics scrapers do not use HTTP/1.0, but nginx
+/// up to 1.29.6 proxies with it by default. The protocol version is the only sign of such a proxy,
+/// which sends this listener's address as the host and adds no forwarding headers.
 pub(super) fn is_local(request: &request::Parts) -> bool {
     let is_forwarded =
         ["x-forwarded-for", "forwarded"].iter().any(|name| request.headers.contains_key(*name));

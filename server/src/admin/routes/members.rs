@@ -69,7 +69,8 @@ pub(super) fn best(views: &Views) -> Option<&RaftStatus> {
         .or_else(|| answers().next())
 }
 
-/// Describes the group as [`best`] reports it, with the progress of each member that responded.
+/// Describes the group from the viewpoint chosen by [`best`], adding the progress of each member
+/// that responded.
 pub(super) fn show(views: &Views) -> Option<Value> {
     let mut group = view::raft(best(views)?);
     group["views"] =
@@ -79,8 +80,8 @@ pub(super) fn show(views: &Views) -> Option<Value> {
     Some(group)
 }
 
-/// Describes the configured members that have no vote, for example because they are still joining.
-/// `None` means that all vote.
+/// Describes the configured members that are not voters, for example because they are still
+/// joining. Returns `None` if all members are voters.
 ///
 /// A member that has lost its disk responds with a new id. A voter therefore counts only if the
 /// member at its endpoint reports the voter's id.

@@ -73,8 +73,7 @@ async fn answer(
             let asked = CreateSecret { by, user, rotates, pair };
             let issued =
                 om.create_secret(admin.context(&head), asked).await.map_err(Failure::call)?;
-            // The sender of an imported secret already knows it, so the response does not contain
-            // it.
+            // Do not echo an imported secret. The client already knows it.
             Ok(Json(if is_given { view::imported(&issued) } else { view::secret(&issued) }))
         }
         ("DELETE", SecretQuery { rotate: None, access_key }) => {

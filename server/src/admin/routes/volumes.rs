@@ -41,8 +41,8 @@ fn volume_name(name: &str) -> Result<VolumeName, Failure> {
         .map_err(|_| Failure::argument("invalid volume name: the rules for bucket names apply"))
 }
 
-/// Replaces a limit with the one in the request. `none` means unlimited, and a missing limit stays
-/// unchanged.
+/// Applies a limit from the request. `none` means unlimited, and an omitted parameter leaves the
+/// limit unchanged.
 fn change(limit: &mut Option<u64>, text: Option<&str>) -> Result<(), Failure> {
     *limit = match text {
         None => return Ok(()),
@@ -184,7 +184,7 @@ async fn bucket_of(
     let om = &admin.operations()?.om;
     let page =
         om.list_volume_buckets(admin.context(request), asked).await.map_err(Failure::call)?;
-    // A name sorts before all longer names that begin with it, so one result is enough.
+    // An exact match sorts first among all names with this prefix, so one result is enough.
     let found = page.buckets.into_iter().find(|bucket| bucket.name == *name);
     found.ok_or_else(Failure::no_such_bucket)
 }

@@ -21,8 +21,8 @@ use super::*;
 const GROUP: GroupId = GroupId(7);
 const WORDS: Table = Table { id: 1, name: "words" };
 
-/// Stores each command as a word. While the gate is closed, no entry is applied, so a starting
-/// member does not finish its replay.
+/// State machine that stores each command as a word. Closing the gate blocks applying entries,
+/// which stalls a starting member in log replay.
 struct Words(Arc<Gate>);
 
 #[derive(Default)]
