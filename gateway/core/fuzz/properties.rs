@@ -134,7 +134,7 @@ fn decoded(
     decoder.finish().map(|summary| (out, summary.checksum)).map_err(|error| error.code())
 }
 
-/// Verifies the example request from S3's documentation on signed chunks.
+/// Verifies the signature of the example request in S3's documentation on signed chunks.
 fn documented() -> Verified {
     let authorization = "AWS4-HMAC-SHA256 Credential=AKIAIOSFODNN7EXAMPLE/20130524/us-east-1/s3/aws4_request,\
          SignedHeaders=content-encoding;content-length;host;x-amz-content-sha256;x-amz-date;x-amz-decoded-content-length;\

@@ -22,7 +22,7 @@ pub enum ETagCondition {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ETagPattern {
-    /// `None` if no Trioxide object can have this ETag.
+    /// `None` if the ETag is not in a format that Trioxide generates.
     pub etag: Option<ETag>,
     /// Whether the ETag is weak (`W/"…"`). `If-Match` never matches a weak ETag.
     pub weak: bool,
@@ -200,8 +200,8 @@ impl ReadConditions {
         if is_news { ReadVerdict::Send } else { ReadVerdict::NotModified }
     }
 
-    /// Checks the conditions on the source of a copy. Where a read returns `304 Not Modified`, a
-    /// copy fails with `PreconditionFailed`
+    /// Checks the conditions on the source of a copy. A condition that would make a read return
+    /// `304 Not Modified` makes a copy fail with `PreconditionFailed`
     /// (<https://docs.aws.amazon.com/AmazonS3/latest/API/API_CopyObject.html>).
     pub fn check_copy_source(&self, etag: ETag, last_modified: Timestamp) -> Result<(), S3Error> {
         let which = match self.evaluate(etag, last_modified) {
@@ -268,8 +268,8 @@ impl DeleteConditions {
 /// Otherwise, return the whole object (<https://www.rfc-editor.org/rfc/rfc9110#section-13.1.5>).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum IfRange {
-    /// `None` matches no object. It stands for an invalid value, a weak ETag, or an ETag that no
-    /// Trioxide object can have.
+    /// An ETag. `None` never matches; it represents an invalid value, a weak ETag, or an ETag in a
+    /// format that Trioxide does not generate.
     Tag(Option<ETag>),
     Date(Timestamp),
 }
@@ -294,9 +294,9 @@ impl IfRange {
     }
 }
 
-/// ETag that no object has, because its part count is zero. It stands for an ETag in an unknown
-/// format, or for a list of ETags in a write condition that allows only one. With this value,
-/// `If-Match` always fails instead of being ignored, and `If-None-Match` always holds.
+/// Sentinel ETag that never matches, because no object has a part count of zero. It replaces an
+/// ETag in an unknown format, or a list of ETags where a write condition allows only one.
+/// `If-Match` then always fails instead of being ignored, and `If-None-Match` always passes.
 pub const UNMATCHABLE: ETag = ETag { md5: types::Md5([0; 16]), parts: Some(0) };
 
 /// Condition of a write, which the OM evaluates.
@@ -321,8 +321,8 @@ impl WriteCondition {
             (Some(condition), None) => Ok(Self::if_match(&condition)),
             (None, Some(ETagCondition::Any)) => Ok(Self::IfAbsent),
             (None, Some(ETagCondition::OneOf(tags))) => match tags.as_slice() {
-                // `If-None-Match` uses weak comparison. If the ETag has an unknown format, no
-                // object has it, so the condition holds.
+                // `If-None-Match` uses weak comparison. An ETag in an unknown format cannot match
+                // any object, so the condition passes.
                 [tag] => Ok(Self::IfNoneMatch(tag.etag.unwrap_or(UNMATCHABLE))),
                 _ => Err(S3Error::not_implemented("If-None-Match with several ETags on a write")),
             },

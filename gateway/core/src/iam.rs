@@ -84,8 +84,8 @@ impl Service {
 pub fn answer(service: Service, action: &str, value: &IamValue, request_id: &str) -> String {
     let mut out = XmlOut::document();
     out.element_with(&format!("{action}Response"), &[("xmlns", service.namespace())], |out| {
-        // Responses without a result omit this element. The exceptions are `UpdateRole` and
-        // `UpdateRoleDescription`, which have it in AWS's model.
+        // Omit this element if there is no result, except for `UpdateRole` and
+        // `UpdateRoleDescription`, where AWS's API model includes it.
         if *value != IamValue::empty() || action.starts_with("UpdateRole") {
             out.element(&format!("{action}Result"), |out| fields(out, value));
         }

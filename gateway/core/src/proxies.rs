@@ -1,7 +1,7 @@
 //! The address of a client that connects through proxies.
 //!
-//! Forwarding headers, such as `X-Forwarded-For`, are used only if they come from a trusted proxy,
-//! because any client can send them.
+//! Any client can forge forwarding headers such as `X-Forwarded-For`, so they are honored only if
+//! they come from a trusted proxy.
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 

@@ -57,7 +57,7 @@ impl Region {
         if is_served {
             return Ok(());
         }
-        // S3 has a separate error for names that are not regions, but only in us-east-1.
+        // S3 returns a different error if the name is not a region at all, but only in us-east-1.
         let code = if self.name != DEFAULT || is_region_of_aws(constraint) {
             S3ErrorCode::IllegalLocationConstraintException
         } else {

@@ -78,8 +78,8 @@ fn invalid(invalid: Invalid) -> S3Error {
     S3Error::with_message(S3ErrorCode::InvalidTag, invalid.to_string())
 }
 
-/// Maximum number of tags to parse. It is above the allowed number, so that a document with too
-/// many tags is not reported as malformed.
+/// Maximum number of tags to parse. It exceeds the tag limit, so that a document with too many tags
+/// gets a specific error instead of `MalformedXML`.
 const MAX_READ: usize = 1_000;
 
 fn read(body: &[u8]) -> Result<Vec<(String, String)>, MalformedXml> {

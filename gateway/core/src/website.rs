@@ -6,8 +6,8 @@ use http::{HeaderValue, header};
 use crate::encoding::{Slash, percent_encode};
 use crate::error::{ErrorContext, S3Error};
 
-/// Returns the `Location` of a redirection. `scheme` and `host` come from the request and apply
-/// unless the redirection has its own.
+/// Returns the `Location` of a redirect. `scheme` and `host` come from the request and are used
+/// unless the redirect overrides them.
 pub fn location(to: &Redirection, scheme: &str, host: &str) -> String {
     let protocol = to.protocol.map_or(scheme, |protocol| protocol.as_str());
     // Earlier releases stored the host without checking it, so it may need encoding.

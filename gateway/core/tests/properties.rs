@@ -9,7 +9,7 @@ use std::path::Path;
 use proptest::prelude::*;
 
 /// Returns all seeds of a fuzz target with their paths.
-#[expect(clippy::disallowed_methods, reason = "seeds are files, which a fuzzer adds to")]
+#[expect(clippy::disallowed_methods, reason = "the fuzz seeds are read from files")]
 fn seeds(target: &str) -> Vec<(String, Vec<u8>)> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz/seeds").join(target);
     let mut seeds: Vec<(String, Vec<u8>)> = std::fs::read_dir(&folder)

@@ -92,8 +92,8 @@ impl SignedRequest {
         let is_signed = |name: &str| self.signed_headers.iter().any(|signed| signed == name);
         let must_be_signed = |name: &str| match name {
             "host" => true,
-            // If the signature is in a header, this value is always signed: it is the last line of
-            // the canonical request.
+            // With header authentication, the payload hash is always signed, because it is the last
+            // line of the canonical request.
             "x-amz-content-sha256" => self.source != AuthSource::Header,
             other => other.starts_with("x-amz-"),
         };

@@ -41,8 +41,8 @@ pub(crate) const ALGORITHM: &str = "AWS4-HMAC-SHA256";
 /// The credentials that a request claims.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AuthRequest {
-    /// The request is not signed. The payload still has a mode, because an anonymous upload may
-    /// have a checksum in a trailer.
+    /// The request is not signed. It still has a payload mode, because an anonymous upload may send
+    /// a checksum in a trailer.
     Anonymous(PayloadMode),
     Signed(Box<SignedRequest>),
     SignedV2(Box<SignedV2>),
@@ -52,8 +52,8 @@ pub enum AuthRequest {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum AcceptedSignatures {
     V4,
-    /// Version 4, and Version 2 only in presigned URLs and forms, where boto3 and aws-cli use it by
-    /// default.
+    /// Version 4 everywhere, plus Version 2 in presigned URLs and forms, where boto3 and aws-cli
+    /// use it by default.
     #[default]
     V4AndPresignedV2,
     V4AndV2,
@@ -109,7 +109,7 @@ pub struct SignedRequest {
     pub scope: Scope,
     /// Names in lower case, in the order in which the request lists them.
     pub signed_headers: Vec<String>,
-    /// `None` if it is malformed. Verification then fails as it does for a wrong signature.
+    /// `None` if the signature is malformed, which verification reports as a mismatch.
     pub signature: Option<Signature>,
     pub signed_at: Timestamp,
     pub source: AuthSource,

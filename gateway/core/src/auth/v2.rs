@@ -46,7 +46,7 @@ const UNSIGNED: &str = "list-type";
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SignedV2 {
     pub access_key: String,
-    /// `None` if it is malformed. Verification then fails as it does for a wrong signature.
+    /// `None` if the signature is malformed, which verification reports as a mismatch.
     pub signature: Option<SignatureV2>,
     pub source: SourceV2,
     pub payload: PayloadMode,

@@ -4,8 +4,9 @@
 //! other combination is rejected. The sub-resource is never ignored: `DELETE /bucket?policy` must
 //! not delete the bucket.
 //!
-//! Like S3, Trioxide ignores unknown parameters, since browsers, caches and SDKs add some.
-//! `parameters.rs` rejects those that may ask for an operation that is missing from the table.
+//! Like S3, Trioxide ignores unknown parameters, since browsers, caches and SDKs add their own.
+//! `parameters.rs` rejects an unknown parameter only if it might select an operation that is
+//! missing from the table.
 
 mod operation;
 mod parameters;

@@ -1,8 +1,8 @@
 //! Query parameters that the operation does not support.
 //!
-//! Like S3, Trioxide ignores such parameters. It rejects only those that may ask for an operation
-//! other than the one in the table. If these were ignored, the request could return, overwrite or
-//! delete something that the client did not intend.
+//! Like S3, Trioxide ignores such parameters, unless they might select a different operation than
+//! the one that the dispatch table found. In that case the request is rejected, because it could
+//! otherwise return, overwrite or delete something that the client did not intend.
 
 use http::Method;
 
@@ -12,8 +12,8 @@ use crate::error::{S3Error, S3ErrorCode};
 use crate::request::RequestHead;
 use crate::request::presigned::is_header_name;
 
-/// S3 parameters that refine an operation. Any other parameter without a value may be a
-/// sub-resource.
+/// S3 parameters that modify an operation rather than select one. Any other parameter without a
+/// value might be an unknown sub-resource.
 const REFINEMENTS: &[&str] = &[
     "annotation-prefix",
     "annotationName",
@@ -49,7 +49,7 @@ const REFINEMENTS: &[&str] = &[
     "versionId",
 ];
 
-/// Rejects a request whose query may ask for an operation other than `operation`.
+/// Rejects a request whose query might select an operation other than `operation`.
 pub(super) fn check(
     operation: S3Operation,
     sub_resource: Option<&str>,
@@ -71,8 +71,9 @@ pub(super) fn check(
     check_name(operation, head.query().get("x-id"))
 }
 
-/// Returns whether a parameter cannot select an operation. Clients add `x-…` parameters only to
-/// annotate the access log, and presigned URLs contain headers as parameters.
+/// Returns whether a parameter is safe to ignore because it cannot select an operation. Clients add
+/// `x-…` parameters only to annotate the access log, and presigned URLs carry headers as
+/// parameters.
 fn is_ignored(name: &str) -> bool {
     name.get(..2).is_some_and(|start| start.eq_ignore_ascii_case("x-")) || is_header_name(name)
 }
@@ -101,7 +102,7 @@ fn selects_another(operation: S3Operation, name: &str) -> bool {
 
 /// Checks `x-id`, in which several SDKs repeat the operation's name.
 fn check_name(operation: S3Operation, named: Option<&str>) -> Result<(), S3Error> {
-    // For clients, an append is a PutObject with an offset.
+    // From the client's point of view, an append is a PutObject with an offset.
     let expected =
         if operation == S3Operation::AppendObject { S3Operation::PutObject } else { operation };
     let is_name = |text: &&str| {

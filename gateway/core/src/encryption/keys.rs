@@ -1,4 +1,4 @@
-//! Derives keys from the key of an object.
+//! Key derivation from an object's encryption key.
 
 use std::fmt;
 
@@ -10,8 +10,8 @@ use zeroize::Zeroizing;
 
 use crate::error::{S3Error, S3ErrorCode};
 
-/// The key of an object, or of an upload and all its parts. It is either the customer's key (SSE-C)
-/// or a data key that was generated for the object.
+/// Encryption key of an object, or of a multipart upload and all its parts. It is either the
+/// customer's key (SSE-C) or a data key that was generated for the object.
 #[derive(Clone)]
 pub struct ContentKey(Zeroizing<[u8; 32]>);
 
@@ -62,9 +62,9 @@ impl ContentKey {
         self.derived(salt, CHECK).map(|check| *check)
     }
 
-    /// Returns the MD5 part of an encrypted object's ETag: a keyed hash of `md5`, the MD5 of the
-    /// data. Without the key, the ETag therefore reveals nothing about the data. With the same key
-    /// and salt, equal data has equal ETags.
+    /// Returns the value that replaces the MD5 in an encrypted object's ETag: a keyed hash of
+    /// `md5`, the MD5 of the plaintext. Without the key, the ETag reveals nothing about the data.
+    /// With the same key and salt, identical data gets the same ETag.
     pub fn tag(&self, salt: Salt, md5: Md5) -> Result<Md5, S3Error> {
         let key = hmac::Key::new(hmac::HMAC_SHA256, self.derived(salt, TAG)?.as_slice());
         let tag = hmac::sign(&key, &md5.0);

@@ -52,8 +52,8 @@ impl StreamDecryptor {
         }
     }
 
-    /// Adds the streams that contain the data of the next [`Self::push`]. Ignores streams that are
-    /// already known.
+    /// Registers the streams that the next [`Self::push`] will supply data for. Ignores streams
+    /// that are already registered.
     pub fn expect(&mut self, streams: &[SealedStream]) {
         let known = self.streams.back().map_or(self.position, SealedStream::stored_end);
         self.streams.extend(streams.iter().filter(|stream| stream.stored_end() > known).copied());

@@ -35,7 +35,8 @@ impl fmt::Debug for CustomerKey {
 }
 
 impl CustomerKey {
-    /// Parses the key of the object itself, from `x-amz-server-side-encryption-customer-…`.
+    /// Parses the object's encryption key from the `x-amz-server-side-encryption-customer-…`
+    /// headers.
     pub fn of_object(head: &RequestHead) -> Result<Option<Self>, S3Error> {
         const NAMES: [&str; 3] = [
             "x-amz-server-side-encryption-customer-algorithm",
@@ -53,7 +54,7 @@ impl CustomerKey {
         if algorithm.is_none() && key.is_none() && md5.is_none() {
             return Ok(None);
         }
-        // These errors do not repeat the header's value, which may be the key.
+        // These errors do not echo the header's value, because it may be the encryption key.
         let wrong =
             |message: &'static str| S3Error::with_message(S3ErrorCode::InvalidArgument, message);
         match algorithm.as_deref() {
@@ -106,7 +107,8 @@ impl CustomerKey {
     }
 }
 
-/// Parses the key of a copy's source, from `x-amz-copy-source-server-side-encryption-customer-…`.
+/// Parses the copy source's encryption key from the
+/// `x-amz-copy-source-server-side-encryption-customer-…` headers.
 pub fn source_key(head: &RequestHead) -> Result<Option<CustomerKey>, S3Error> {
     const NAMES: [&str; 3] = [
         "x-amz-copy-source-server-side-encryption-customer-algorithm",

@@ -1,7 +1,7 @@
 //! Decodes `multipart/form-data` as it arrives (<https://www.rfc-editor.org/rfc/rfc7578>).
 //!
-//! The decoder keeps everything before the file in memory, up to a maximum size. Of the file
-//! itself, it keeps only bytes that may be the start of the closing boundary.
+//! The decoder buffers everything that precedes the file, up to a size limit. It streams the file
+//! itself, holding back only bytes that might be the start of the closing boundary.
 
 use bytes::{Buf, Bytes, BytesMut};
 
@@ -10,8 +10,8 @@ use super::{Form, LengthRange, malformed};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::request::RequestHead;
 
-/// Maximum size of everything before the file's data. S3 accepts 20 KB of fields. With many fields,
-/// the boundaries and part headers take about as much space again.
+/// Maximum size of everything that precedes the file's data. S3 accepts 20 KB of fields. If there
+/// are many fields, boundaries and part headers roughly double that.
 pub const MAX_IN_FRONT: usize = 64 << 10;
 /// Maximum number of spaces after a boundary.
 const MAX_PADDING: usize = 64;
@@ -176,7 +176,7 @@ impl FormDecoder {
 enum Progress {
     Next,
     Wanting,
-    /// The file begins. The value is its name, if it has one.
+    /// Start of the file, with its file name if the client sent one.
     File(Option<String>),
 }
 
@@ -184,7 +184,8 @@ enum Progress {
 #[derive(Debug)]
 pub struct FormFile {
     boundary: Boundary,
-    /// End of the previous data, which may be the start of the boundary.
+    /// Trailing bytes of the previous input, held back because they might be the start of the
+    /// boundary.
     held: Bytes,
     waiting: Bytes,
     ended: bool,
@@ -212,7 +213,7 @@ impl FormFile {
     /// Adds the next data from the connection. Call [`Self::pull`] until it returns `None` before
     /// adding more.
     pub fn push(&mut self, bytes: Bytes) {
-        // Otherwise, the waiting bytes would be silently lost.
+        // Pushing too early would silently drop the pending bytes.
         assert!(self.waiting.is_empty(), "pull until nothing is left before pushing more");
         self.waiting = bytes;
     }
@@ -271,8 +272,8 @@ impl FormFile {
         let reach = (self.boundary.length() - 1).min(self.waiting.len());
         let seam = [&self.held, self.waiting.get(..reach).unwrap_or_default()].concat();
         if let Some(at) = self.boundary.find(&seam) {
-            // The boundary begins in the held bytes, because `seam` contains fewer new bytes than a
-            // boundary has.
+            // The match must start in the held bytes, because the new bytes in `seam` are too few
+            // to contain a whole boundary.
             self.ended = true;
             return self.held.split_to(at);
         }
@@ -337,7 +338,7 @@ impl Boundary {
 
 enum BoundaryEnd {
     Wanting,
-    /// The headers of a part begin after this number of bytes.
+    /// Another part follows. Its headers start at this offset.
     Part(usize),
     Close,
 }

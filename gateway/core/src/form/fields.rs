@@ -12,7 +12,7 @@ use crate::error::S3Error;
 use crate::request::{RequestHead, object_key};
 use crate::tagging::TagSet;
 
-/// Maximum number of fields. S3's forms have fewer, and each field takes memory.
+/// Maximum number of fields. It bounds memory use and is more than any real S3 form needs.
 const MAX_FIELDS: usize = 100;
 /// Variable in field values that is replaced with the name of the file.
 const FILENAME: &str = "${filename}";
@@ -66,7 +66,7 @@ impl Form {
             return Err(malformed("The form has too many fields."));
         }
         if self.fields.contains_key(&name) {
-            // It is ambiguous which of the two values applies.
+            // A repeated field is ambiguous.
             return Err(S3Error::invalid_argument("A field must not be repeated.", name, value));
         }
         self.fields.insert(name, value);

@@ -28,9 +28,9 @@ pub(super) fn to_plain_json(text: &str) -> String {
     out
 }
 
-/// Returns whether any object in the JSON text has two members of the same name. `value` is the
-/// parsed text. The parser keeps only one of the two members, so `value` has fewer members than the
-/// text. To count the members in the text, this function counts the colons outside of strings.
+/// Returns whether any object in the JSON text has duplicate keys. `value` is the parsed text. The
+/// parser drops duplicates, so this function compares the number of members in `value` with the
+/// number of colons outside strings in the text.
 pub(super) fn names_twice(json: &str, value: &Value) -> bool {
     let mut named = 0;
     let mut in_text = false;

@@ -82,8 +82,8 @@ impl Policy {
         let json = to_plain_json(&json);
         let document =
             serde_json::from_str(&json).map_err(|_| invalid("Invalid Policy: Invalid JSON."))?;
-        // If two members have the same name, the parser keeps the last one. The author of the
-        // policy may have meant the first.
+        // Reject duplicate keys. The parser keeps the last value, but the policy's author may have
+        // meant the first.
         if names_twice(&json, &document) {
             Err(invalid("Invalid Policy: a name is repeated."))
         } else {
@@ -245,9 +245,9 @@ impl Condition {
         }
     }
 
-    /// Returns whether to compare the condition with `bucket`, which is either the bucket's name
-    /// alone or `volume:bucket`. A `starts-with` value without a colon is compared only with the
-    /// name alone. Otherwise, it could match the volume.
+    /// Returns whether the condition applies to this spelling of the bucket: either the bare name
+    /// or `volume:bucket`. A `starts-with` value without a colon applies only to the bare name,
+    /// because it could otherwise match the volume name by accident.
     fn may_mean(&self, bucket: &str) -> bool {
         match &self.expected {
             FieldMatch::StartingWith(wanted) => wanted.contains(':') || !bucket.contains(':'),

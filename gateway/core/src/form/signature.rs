@@ -35,7 +35,7 @@ pub struct PolicyV4 {
 pub struct PolicyV2 {
     pub access_key: String,
     pub session_token: Option<String>,
-    /// `None` if it is malformed.
+    /// `None` if the signature is malformed.
     pub signature: Option<SignatureV2>,
     pub policy: String,
 }

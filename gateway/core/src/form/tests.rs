@@ -66,7 +66,7 @@ fn decode<'b>(pieces: impl IntoIterator<Item = &'b [u8]>) -> Result<(Form, Vec<u
             }
         }
     }
-    let Some((form, file)) = found else { return Err(malformed("no file came")) };
+    let Some((form, file)) = found else { return Err(malformed("the form has no file")) };
     file.finish()?;
     Ok((form, file_bytes))
 }

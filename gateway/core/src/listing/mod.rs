@@ -61,9 +61,9 @@ impl NameEncoding {
 pub enum PageStart {
     #[default]
     Beginning,
-    /// The page starts after this string, which need not be an existing key. Markers from clients
-    /// work this way. If the string starts with a common prefix, the OM skips all keys with that
-    /// prefix.
+    /// The page starts after this string, which need not be an existing key. Used for
+    /// client-supplied markers. If the string falls under a common prefix, the OM skips all keys
+    /// with that prefix.
     After(String),
     /// The page starts at the first name that is not less than this string. Trioxide's continuation
     /// tokens contain this position.
@@ -114,7 +114,7 @@ impl ListScope {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ListObjects {
     pub scope: ListScope,
-    /// The marker as sent. The response repeats it.
+    /// The marker as sent, which the response echoes.
     pub marker: String,
 }
 
@@ -136,7 +136,7 @@ impl ListObjects {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ListObjectsV2 {
     pub scope: ListScope,
-    /// The token as sent. The response repeats it, even if it is empty.
+    /// The token as sent. The response echoes it, even if it is empty.
     pub continuation_token: Option<String>,
     pub start_after: Option<String>,
     pub fetch_owner: bool,

@@ -9,10 +9,10 @@ use crate::error::S3Error;
 
 /// Encodes and decodes continuation tokens.
 ///
-/// A token is the base64 of a format byte, a byte for the kind of position, the name at that
-/// position, and eight bytes of a SHA-256 over all of these and the bucket. A token that is
-/// damaged, forged or from another bucket is therefore rejected, instead of starting the page at a
-/// wrong position. It contains no secret and grants no access.
+/// A token is base64-encoded. It contains a format byte, a byte for the kind of position, the name
+/// at that position, and a checksum: eight bytes of the SHA-256 of these fields and the bucket. A
+/// token that is corrupt, made up or from another bucket is therefore rejected instead of starting
+/// the page at the wrong position. A token contains no secret and grants no access.
 #[derive(Debug)]
 pub struct ContinuationToken;
 
@@ -71,7 +71,7 @@ pub(super) fn incorrect(token: &str) -> S3Error {
 }
 
 fn check(content: &[u8], bucket: &str) -> [u8; CHECK] {
-    // Bucket names do not contain NUL, so it separates the name from the content.
+    // NUL is a safe separator, because bucket names cannot contain it.
     let sum = digest(&SHA256, &[bucket.as_bytes(), &[0], content].concat());
     let mut check = [0; CHECK];
     check.iter_mut().zip(sum.as_ref()).for_each(|(to, from)| *to = *from);

@@ -52,11 +52,11 @@ enum State {
     /// Expects the CRLF after a chunk's data.
     DataEnd,
     Trailers,
-    /// After a trailer and its LF. Some clients end trailers with LF CRLF, so a CRLF that follows
-    /// is part of the line ending, not the empty line.
+    /// The decoder has read a trailer and its LF. Some clients end trailers with LF CRLF, so a CRLF
+    /// here is part of the line ending rather than the final empty line.
     TrailerLf,
-    /// After LF CRLF. More trailers or the empty line may follow. Some clients send neither: their
-    /// body ends here.
+    /// The decoder has read LF CRLF. More trailers or the final empty line may follow, but some
+    /// clients end the body here.
     TrailerLfCrlf,
     Done,
 }

@@ -96,7 +96,7 @@ impl BodyDecoder {
     /// Adds the next piece of data from the connection. Call [`Self::pull`] until it returns `None`
     /// before adding more.
     pub fn push(&mut self, bytes: Bytes) {
-        // Otherwise, the waiting bytes would be silently lost.
+        // Pushing too early would silently drop the pending bytes.
         assert!(self.waiting.is_empty(), "pull until nothing is left before pushing more");
         self.waiting = bytes;
     }

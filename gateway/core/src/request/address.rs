@@ -1,4 +1,4 @@
-//! The bucket in the `Host` header.
+//! Extracts the bucket name from the `Host` header.
 
 use std::net::IpAddr;
 
@@ -79,7 +79,7 @@ impl Addressing {
         }
     }
 
-    /// Returns the bucket that a host seems to name (the label before a domain such as
+    /// Returns the bucket name that a host appears to contain (the label before a domain such as
     /// `s3.example.com`), and the error to send if that bucket exists. Returns `None` for
     /// configured domains.
     pub fn bucket_before_s3_domain(&self, host: &str) -> Option<(BucketName, S3Error)> {
@@ -111,7 +111,7 @@ fn unknown_domain(bucket: &str, domain: &str) -> S3Error {
     ))
 }
 
-/// Splits a host before its label `s3`. In S3's endpoints, the bucket comes before this label.
+/// Splits a host name at the label `s3`, which follows the bucket name in S3's endpoints.
 ///
 /// Returns `None` for hosts such as `store.s3.svc.cluster.local`: there, `s3` is a Kubernetes
 /// namespace, and `store` is a server.
@@ -151,7 +151,7 @@ fn invalid_host() -> S3Error {
 
 fn parse_host(text: &str) -> Result<Host, S3Error> {
     let (name, port) = match text.strip_prefix('[') {
-        // An IPv6 address contains colons that do not separate a port.
+        // The colons inside an IPv6 address are not port separators.
         Some(rest) => {
             let (address, after) = rest.split_once(']').ok_or_else(invalid_host)?;
             let well_formed = !address.is_empty()

@@ -151,7 +151,7 @@ impl RequestHead {
         let bucket = domains.bucket_of(&host);
         let target = RequestTarget::parse(uri.path(), "", AddressStyle::VirtualHost, Some(bucket))
             .map_err(|error| {
-                // A bucket cannot have an invalid name, so this bucket does not exist.
+                // Report an invalid bucket name as a missing bucket.
                 let is_name = error.code() == S3ErrorCode::InvalidBucketName;
                 if is_name {
                     S3Error::new(S3ErrorCode::NoSuchBucket).field("BucketName", bucket)

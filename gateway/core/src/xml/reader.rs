@@ -26,7 +26,7 @@ impl From<MalformedXml> for S3Error {
 /// Reads a document from its root down.
 ///
 /// [`Self::child`] enters the next child of the current element. [`Self::text`] returns the text of
-/// an element without children, and leaves it. Names are returned without their namespace prefix.
+/// a leaf element and moves past its end tag. Names are returned without their namespace prefix.
 ///
 /// ```
 /// use gateway_core::xml::XmlReader;
@@ -109,7 +109,8 @@ impl<'a> XmlReader<'a> {
         }
     }
 
-    /// Returns the text of the current element and leaves it. A child element is an error.
+    /// Returns the text of the current element and moves past its end tag. A child element is an
+    /// error.
     pub fn text(&mut self) -> Result<String, MalformedXml> {
         let mut out = String::new();
         loop {

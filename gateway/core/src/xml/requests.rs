@@ -32,7 +32,7 @@ pub struct DeleteObjects {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ObjectToDelete {
-    /// The key as sent. If it is invalid, only the deletion of this object fails.
+    /// The key as sent. An invalid key fails this entry only, not the whole request.
     pub key: String,
     pub version_id: Option<String>,
     pub etag: Option<String>,
@@ -41,7 +41,7 @@ pub struct ObjectToDelete {
 }
 
 impl ObjectToDelete {
-    /// Parses the key and version. If this fails, only the deletion of this object fails.
+    /// Parses the key and version. An error fails this entry only, not the whole request.
     pub fn resolve(&self) -> Result<(ObjectKey, Option<VersionId>), S3Error> {
         let key = crate::request::object_key(&self.key)?;
         let version = match self.version_id.as_deref() {

@@ -11,7 +11,7 @@ use crate::xml::{MalformedXml, XmlOut, XmlReader};
 
 impl ConfigXml for CorsConfiguration {
     const ROOT: &'static str = "CORSConfiguration";
-    /// Any valid document has fewer elements than this, because the size of a body is limited.
+    /// Maximum number of elements. The body size limit keeps every valid document below it.
     const MAX_ELEMENTS: usize = 8_192;
 
     fn read(xml: &mut XmlReader<'_>) -> Result<Option<Self>, S3Error> {

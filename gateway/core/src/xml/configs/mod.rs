@@ -50,7 +50,7 @@ pub enum Absent<D> {
     Error(S3ErrorCode),
     /// An empty root element.
     Empty,
-    /// This document, as if it had been set.
+    /// A default document, returned as if the owner had set it.
     Default(D),
 }
 

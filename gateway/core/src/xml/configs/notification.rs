@@ -9,8 +9,8 @@ use super::{Absent, ConfigXml, required};
 use crate::error::S3Error;
 use crate::xml::{MalformedXml, XmlOut, XmlReader};
 
-/// Names of two XML elements for each kind of target: the element that contains the target's
-/// settings, and its child that contains the destination.
+/// XML element names for each kind of target: the element for the target's settings, and the child
+/// element for its destination.
 const LISTS: [(TargetKind, &str, &str); 3] = [
     (TargetKind::Topic, "TopicConfiguration", "Topic"),
     (TargetKind::Queue, "QueueConfiguration", "Queue"),

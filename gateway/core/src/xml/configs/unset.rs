@@ -6,12 +6,12 @@ use bucket_config::ConfigKind;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::xml::XmlOut;
 
-/// A request for a kind of configuration that no bucket has.
+/// A request for a configuration type that Trioxide does not store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Unset {
-    /// The only configuration of a kind, or the one with a given ID.
+    /// Gets a single configuration, by ID if a bucket can have several of this type.
     Get(ConfigKind),
-    /// All configurations of a kind.
+    /// Lists all configurations of a type.
     List(ConfigKind),
 }
 
