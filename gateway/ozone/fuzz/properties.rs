@@ -1,5 +1,5 @@
-//! Properties that must hold for any input from clients: no parser panics, and encoding a parsed
-//! message and parsing it again returns the same message.
+//! Properties that must hold for any client input: parsers never panic, and parsed messages survive
+//! an encode/parse round trip.
 
 use bytes::Bytes;
 use ozone_core::field_count::count_fields;

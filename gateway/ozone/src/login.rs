@@ -1,8 +1,9 @@
 //! Login with a token and DIGEST-MD5 ([RFC 2831](https://www.rfc-editor.org/rfc/rfc2831)).
 //!
-//! The token's identifier is the user name, and its password proves the identity without being
-//! sent. Hadoop's clients support no better mechanism for tokens. MD5 is sufficient here only
-//! because the passwords are 32 random bytes, never chosen by people.
+//! The token's identifier serves as the user name. The client proves that it knows the token's
+//! password without sending it. This is the strongest token mechanism that Hadoop's clients
+//! support. MD5 is acceptable here only because the passwords are 32 random bytes, never chosen by
+//! people.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -18,8 +19,8 @@ use crate::messages::rpc::{SaslMessage, SaslMethod, SaslState};
 const REALM: &str = "default";
 const URI: &str = "/default";
 
-/// Credential scope for deriving the password of an access key's token. No S3 request has this
-/// scope, so the password cannot sign one.
+/// Credential scope used to derive a token password from a secret key. S3 requests never use this
+/// scope, so the password cannot be used to sign them.
 pub const SCOPE_DATE: &str = "00000000";
 pub const SCOPE_REGION: &str = "ozone";
 pub const SCOPE_SERVICE: &str = "login";

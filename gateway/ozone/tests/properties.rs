@@ -10,9 +10,8 @@ use ozone_core::hadoop_rpc::{Frame, parse_frame};
 use ozone_core::messages::{datanode, om};
 use prost::Message;
 
-/// Returns a seed. All seeds except `path` are messages that version 2.2.0 of Ozone's client has
-/// sent.
-#[expect(clippy::disallowed_methods, reason = "seeds are files, which a fuzzer adds to")]
+/// Returns a seed. All seeds except `path` were captured from the Ozone 2.2.0 client.
+#[expect(clippy::disallowed_methods, reason = "the fuzz seeds are read from files")]
 fn seed(name: &str) -> Bytes {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz/seeds/ozone_messages");
     std::fs::read(folder.join(name)).expect("a seed").into()

@@ -53,7 +53,7 @@ pub struct TokenProto {
 /// Identifier of a token for the OM. Clients parse it to display the token's owner.
 #[derive(Clone, PartialEq, Message)]
 pub struct OmTokenIdentifier {
-    /// 1 is a delegation token, the only kind that clients handle.
+    /// Token kind. Clients handle only 1 (delegation token).
     #[prost(int32, required, tag = "1")]
     pub kind: i32,
     #[prost(string, optional, tag = "3")]
@@ -87,7 +87,7 @@ pub struct BlockTokenIdentifier {
     /// Milliseconds since the Unix epoch.
     #[prost(uint64, required, tag = "3")]
     pub expires: u64,
-    /// 1 is read and 2 is write.
+    /// Access modes: 1 for read, 2 for write.
     #[prost(int32, repeated, packed = "false", tag = "5")]
     pub modes: Vec<i32>,
     #[prost(uint64, required, tag = "6")]
@@ -151,10 +151,10 @@ pub struct DatanodeDetails {
     pub host_name: String,
     #[prost(message, repeated, tag = "4")]
     pub ports: Vec<Port>,
-    /// 1 is `IN_SERVICE`.
+    /// Operational state: 1 for `IN_SERVICE`.
     #[prost(int32, optional, tag = "8")]
     pub operational_state: Option<i32>,
-    /// 0 makes clients use the oldest form of each request.
+    /// Datanode version. With version 0, clients use the oldest form of each request.
     #[prost(int32, optional, tag = "10")]
     pub version: Option<i32>,
     #[prost(message, optional, tag = "100")]

@@ -36,8 +36,8 @@ impl Command {
     }
 }
 
-/// Fields of a [`Request`] that take no more memory than the encoded message. Other fields of the
-/// body can take much more.
+/// The fields of a [`Request`] that are cheap to decode: they take no more memory than the encoded
+/// message. The remaining fields can expand to far more.
 #[derive(Clone, PartialEq, Message)]
 pub struct RequestHead {
     #[prost(int32, required, tag = "1")]

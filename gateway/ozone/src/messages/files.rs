@@ -28,12 +28,12 @@ pub struct KeyArgs {
     /// Delete a directory with everything in it.
     #[prost(bool, optional, tag = "17")]
     pub recursive: Option<bool>,
-    /// The client needs no locations.
+    /// Whether the client wants only metadata, without block locations.
     #[prost(bool, optional, tag = "18")]
     pub head: Option<bool>,
     #[prost(message, optional, tag = "19")]
     pub erasure_coding: Option<ErasureCoding>,
-    /// The client could not read from the locations that it had received.
+    /// Whether the client wants fresh block locations because a read failed.
     #[prost(bool, optional, tag = "20")]
     pub refresh: Option<bool>,
     #[prost(string, optional, tag = "21")]
@@ -198,7 +198,7 @@ pub struct ListStatus {
     pub start: String,
     #[prost(uint64, required, tag = "4")]
     pub limit: u64,
-    /// `start` may be the beginning of a name.
+    /// Whether `start` may be a partial name.
     #[prost(bool, optional, tag = "5")]
     pub allow_partial_prefix: Option<bool>,
 }
@@ -358,7 +358,7 @@ pub struct KeysDeleted {
 pub struct DeleteError {
     #[prost(string, optional, tag = "1")]
     pub key: Option<String>,
-    /// Name of a status.
+    /// Name of the status code.
     #[prost(string, optional, tag = "2")]
     pub code: Option<String>,
     #[prost(string, optional, tag = "3")]

@@ -126,7 +126,7 @@ pub struct BucketInfo {
     pub acls: Vec<AclInfo>,
     #[prost(bool, required, tag = "4")]
     pub is_versioned: bool,
-    /// 1 is `DISK`.
+    /// Storage type: 1 for `DISK`.
     #[prost(int32, required, tag = "5")]
     pub storage_type: i32,
     /// Milliseconds since the Unix epoch.
@@ -315,7 +315,7 @@ pub enum AclScope {
     Default = 1,
 }
 
-/// AddAcl and RemoveAcl.
+/// Request body of AddAcl and RemoveAcl.
 #[derive(Clone, PartialEq, Message)]
 pub struct ChangeAcl {
     #[prost(message, required, tag = "1")]
@@ -371,8 +371,8 @@ pub struct ServiceInfo {
     pub ports: Vec<ServicePort>,
     #[prost(message, optional, tag = "4")]
     pub role: Option<OmRole>,
-    /// OM version. It determines which types of requests clients send. With version 3, they use the
-    /// fewest types.
+    /// OM version, which determines the request types that clients use. Version 3 requires the
+    /// server to support the fewest types.
     #[prost(int32, optional, tag = "5")]
     pub version: Option<i32>,
     /// Must be present, or `hdfs dfs -rm` fails in the client.
@@ -391,7 +391,7 @@ pub enum NodeType {
 
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub struct ServicePort {
-    /// 1 is RPC, 2 is HTTP and 3 is HTTPS.
+    /// Port type: 1 for RPC, 2 for HTTP, 3 for HTTPS.
     #[prost(int32, required, tag = "1")]
     pub kind: i32,
     #[prost(uint32, required, tag = "2")]
@@ -431,7 +431,7 @@ pub struct DelegationTokenFound {
     pub response: Option<DelegationToken>,
 }
 
-/// RenewDelegationToken and CancelDelegationToken.
+/// Request body of RenewDelegationToken and CancelDelegationToken.
 #[derive(Clone, PartialEq, Message)]
 pub struct ChangeDelegationToken {
     #[prost(message, required, tag = "1")]

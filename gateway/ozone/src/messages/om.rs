@@ -125,8 +125,8 @@ pub struct Request {
     pub body: Option<RequestBody>,
 }
 
-/// Command number of a [`Request`]. If the gateway refuses a request in any case, it decodes only
-/// this number.
+/// Command number of a [`Request`]. The gateway decodes only this field when it already knows that
+/// it will reject the request.
 #[derive(Clone, PartialEq, Message)]
 pub struct CommandNumber {
     #[prost(int32, required, tag = "1")]

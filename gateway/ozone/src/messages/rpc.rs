@@ -6,7 +6,7 @@ use prost::{Enumeration, Message};
 /// Header of each frame from a client.
 #[derive(Clone, PartialEq, Message)]
 pub struct RequestHeader {
-    /// 2 is protobuf, the only kind that Ozone uses.
+    /// RPC kind. Ozone uses only 2 (protobuf).
     #[prost(int32, optional, tag = "1")]
     pub kind: Option<i32>,
     #[prost(enumeration = "Operation", optional, tag = "2")]
