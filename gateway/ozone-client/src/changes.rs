@@ -13,7 +13,7 @@ use types::{BucketName, VolumeName};
 use crate::files::args;
 use crate::{ClientError, Entry, OzoneClient};
 
-/// Number of keys in a page of a flat bucket. One request deletes a whole page.
+/// Page size for listing the keys of a flat bucket. Each page is deleted with one request.
 const PAGE: i32 = 1_000;
 
 impl OzoneClient {
@@ -196,7 +196,7 @@ impl OzoneClient {
         }
     }
 
-    /// Returns whether the bucket has real directories, or is flat.
+    /// Returns `true` if the bucket has real directories, and `false` if it is flat.
     async fn has_directories(
         &mut self,
         (volume, bucket): (&VolumeName, &BucketName),
