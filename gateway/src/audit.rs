@@ -3,8 +3,8 @@
 //!
 //! A line says who made the request, what was requested, and what the outcome was. For
 //! administrative changes, it also has the parameters that identify the change
-//! ([`AuditParameters`]). It contains nothing else from the body or the query, because the query of
-//! a presigned URL contains its signature. Of the headers, it contains only the user agent. JSON
+//! ([`AuditParameters`]). Nothing else from the body or the query is logged, because the query of a
+//! presigned URL contains its signature. The user agent is the only header that is logged. JSON
 //! escapes control characters in names.
 //!
 //! Clients control part of the content, so both the length of a line and the size of the queue are
@@ -38,8 +38,8 @@ pub(crate) use parameters::shortened;
 pub trait AuditSink: Send + Sync + fmt::Debug {
     fn record(&self, line: String);
 
-    /// Waits until all recorded lines have been written, but at most a few seconds. Called before
-    /// the process exits.
+    /// Waits up to a few seconds for all recorded lines to be written. Called before the process
+    /// exits.
     fn flush(&self) {}
 
     /// Describes recently lost lines to the administrator. Returns `None` if no lines have been

@@ -52,8 +52,7 @@ const REGIONS_OF_IAM: [&str; 3] = ["", "us-east-1", "aws-global"];
 /// Number of recent signature mismatches to keep for [`Authenticator::explain`]. Each takes up to
 /// 16 KiB, the maximum length of a field in an error.
 const MAX_MISMATCHES: usize = 256;
-/// Names of a signed string: the XML element that contains it in error responses, and its name in
-/// messages.
+/// Two names for a signed string: its XML element in error responses, and its label in messages.
 const CANONICAL_REQUEST: (&str, &str) = ("CanonicalRequest", "canonical request");
 const STRING_TO_SIGN: (&str, &str) = ("StringToSign", "string to sign");
 
@@ -400,7 +399,7 @@ impl Authenticator {
         }
     }
 
-    /// Returns the access key that a form claims, as [`Self::claimed_key`] does for a request.
+    /// Like [`Self::claimed_key`], but for a form upload.
     pub(crate) fn claimed_key_of_form(&self, form: &Form) -> Option<String> {
         match FormSignature::parse(form, self.accepted).ok()? {
             FormSignature::V4(signed) => Some(signed.access_key),
@@ -412,10 +411,9 @@ impl Authenticator {
     /// Returns the error for a request whose authentication failed. If the client has sent many
     /// wrong signatures, the error is delayed.
     ///
-    /// `attribute` receives the home volume of the access key that the request claims. Without it,
-    /// the request could be recorded in the access log of another tenant's bucket with the same
-    /// name. `attribute` is called before the delay, because the client may disconnect in the
-    /// meantime.
+    /// `attribute` is called with the home volume of the claimed access key. Without the volume,
+    /// the request could end up in the access log of another tenant's bucket with the same name.
+    /// The call happens before the delay, because the client may disconnect in the meantime.
     pub(crate) async fn refuse(
         &self,
         error: S3Error,
@@ -584,8 +582,7 @@ pub(crate) fn check_token(expected: Option<&[u8; 32]>, sent: Option<&str>) -> Re
     if is_right { Ok(()) } else { Err(S3ErrorCode::InvalidToken.into()) }
 }
 
-/// Returns the id of a request, given the id of one of its calls. They differ only in the last 24
-/// bits.
+/// Returns the request id that a call id was derived from. The two differ only in the last 24 bits.
 fn base_of(request: RequestId) -> RequestId {
     RequestId::from_u128(request.to_u128() & !0xff_ffff)
 }

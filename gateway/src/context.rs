@@ -84,9 +84,9 @@ impl Shared {
         }
     }
 
-    /// Reads part of an unsigned request, within the time limit for a head. Without this short
-    /// limit, clients without an access key could occupy all connections, because the gateway
-    /// closes only idle ones to make room.
+    /// Reads part of an unsigned request, subject to the header timeout. The gateway evicts only
+    /// idle connections, so without this short timeout, unauthenticated clients could tie up all
+    /// connections.
     pub(crate) async fn read_unsigned<T>(
         &self,
         reading: impl Future<Output = Result<T, S3Error>>,
@@ -102,9 +102,9 @@ impl std::fmt::Debug for Shared {
     }
 }
 
-/// Ids of the calls that one request makes. Each call needs its own id: a role that receives the
-/// same id twice returns its reply to the first call. All of these ids begin with the request id
-/// that the client and the logs see.
+/// Generates ids for the RPCs that one request makes. Each call needs a unique id, because servers
+/// treat a repeated id as a retry and replay their first reply. All call ids start with the request
+/// id that appears in responses and logs.
 #[derive(Debug, Clone)]
 pub(crate) struct CallIds {
     base: u128,
@@ -234,9 +234,9 @@ impl OpContext {
 
     /// Reserves memory for an upload of this size.
     ///
-    /// If no memory is free, calls `may_write` before waiting. The pool disconnects slow clients
-    /// while an upload is waiting, and a requester without write permission must not be able to
-    /// cause that.
+    /// If no memory is free, calls `may_write` before waiting. A waiting upload makes the pool
+    /// disconnect slow clients, and a requester without write permission must not be able to
+    /// trigger that.
     pub(crate) async fn reserve_for_upload(
         &self,
         size: Option<u64>,

@@ -1,5 +1,4 @@
-//! One request and its response: the state that the layers of the router and the service behind
-//! them share.
+//! Per-request state, shared by the router's layers and the service that they wrap.
 
 use std::sync::Arc;
 use std::time::Instant;

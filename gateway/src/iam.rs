@@ -167,7 +167,8 @@ impl IamEndpoint {
             self.authenticator.delay_refusal(client.address, error).await;
         }
         let (authentication, of) = authenticated?;
-        // An unsigned call does not name its service. The only unsigned call belongs to STS.
+        // The service name comes from the signature. Default to STS, the only service with an
+        // unsigned call.
         *service = of.unwrap_or(Service::Sts);
         let call = Call::parse(body)?;
         let prefix = match service {

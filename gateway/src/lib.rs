@@ -13,7 +13,8 @@
 //! - No operation runs before authentication.
 //! - No byte of a body is read before the OM has allowed the write.
 //! - An object becomes visible only after its body is complete and verified.
-//! - Settings limit memory use, not the size of objects or the number of clients.
+//! - Memory use is bounded by the configuration, regardless of object sizes and the number of
+//!   clients.
 
 mod access_log;
 mod audit;

@@ -1,5 +1,5 @@
-//! Body of a request. It must arrive at a minimum rate. After [`RequestBody::enter`], reads return
-//! only the content of the form's file.
+//! Request body that enforces a minimum transfer rate. For a form upload, reads return only the
+//! file's content after [`RequestBody::enter`] has been called.
 
 use std::fmt;
 use std::sync::Arc;
@@ -15,8 +15,8 @@ use tokio::time::timeout;
 
 use crate::memory::{Pace, TooSlow};
 
-/// Maximum length of an unsigned body after which the connection stays open. A longer body would
-/// leave large buffers behind.
+/// The connection is closed after an unsigned body longer than this, because it would otherwise
+/// retain large buffers.
 const MAX_UNSIGNED: u64 = 64 << 10;
 
 pub(crate) struct RequestBody {

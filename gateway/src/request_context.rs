@@ -144,9 +144,9 @@ pub(crate) fn pays(head: &RequestHead) -> bool {
 /// how the client encodes the header.
 fn plain_source(head: &RequestHead) -> Option<String> {
     let source = CopySource::from_head(head).ok().flatten()?;
-    // In the destination bucket's policy, a bucket name without a volume refers to the policy's own
-    // volume. Omit the source's volume only if it is the same, so that the name never matches
-    // another tenant's bucket.
+    // In the destination bucket's policy, an unqualified bucket name refers to the destination's
+    // volume. Omit the source's volume only if both buckets are in that volume, so that the name
+    // never matches another tenant's bucket.
     let (volume, name) = (source.bucket.volume(), source.bucket.name());
     let is_beside = head.bucket().is_ok_and(|written| written.volume() == volume);
     let key = source.key.as_str();

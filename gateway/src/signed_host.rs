@@ -1,5 +1,5 @@
-//! Finds out whether a proxy has changed the `Host` header, the most common cause of wrong
-//! signatures.
+//! Detects whether a proxy has rewritten the `Host` header, the most common cause of signature
+//! mismatches.
 
 use gateway_core::RequestHead;
 use http::{HeaderValue, header};

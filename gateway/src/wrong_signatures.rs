@@ -17,14 +17,14 @@ use types::{Millis, Timestamp};
 /// Number of wrong signatures whose responses are not delayed. A misconfigured client sends a few
 /// and stops.
 const FREE: u32 = 20;
-/// Interval after which one wrong signature is forgotten.
+/// The failure count decreases by one per interval.
 const FORGET_EVERY: Millis = Millis(1000);
 /// Time by which a response is delayed. Once the response has been sent, the connection is idle and
 /// can be closed to make room for another, so the number of delayed responses needs no limit.
 const DELAY: Duration = Duration::from_secs(1);
-/// Maximum number of pairs of address and access key to remember. This is far more than legitimate
-/// clients need, and takes a few MiB. A flood of made-up access keys does not evict a pair that
-/// keeps failing.
+/// Maximum number of (address, access key) pairs to track. This is far more than legitimate clients
+/// need, and takes a few MiB. A flood of made-up access keys does not evict a pair that keeps
+/// failing.
 const MAX_KNOWN: usize = 10_000;
 /// Number of characters of an access key to remember. Real access keys are shorter.
 const MAX_KEY: usize = 128;

@@ -146,7 +146,7 @@ async fn every_answer_and_audit_line_carries_the_request_id() {
             .filter(|line| line.contains(&answer.header("x-amz-request-id")))
             .collect::<Vec<_>>()
     };
-    until("its line is written", || lines().len() == 1).await;
+    until("the audit line is written", || lines().len() == 1).await;
     let line: serde_json::Value = serde_json::from_str(&lines()[0]).expect("JSON");
     for (field, value) in [
         ("operation", "GetObject"),

@@ -1,5 +1,5 @@
-//! Tests the router without a socket: sends requests to each service, and checks for each layer
-//! that the router has it.
+//! Tests the router without a socket: sends requests to each service, and checks that every layer
+//! is installed.
 
 #[expect(unreachable_pub, reason = "each test file is a crate that includes this module")]
 mod support;
@@ -54,7 +54,7 @@ impl Application {
 
     async fn send_raw(&self, request: Request) -> Answer {
         let response: Response<Body> =
-            self.router.clone().oneshot(request).await.expect("it never fails");
+            self.router.clone().oneshot(request).await.expect("the router is infallible");
         let (head, body) = response.into_parts();
         let body = body.collect().await.expect("a whole body").to_bytes().to_vec();
         Answer { status: head.status.as_u16(), headers: head.headers, body, broken: false }

@@ -18,7 +18,7 @@ use tokio::time::timeout;
 /// Sends a GET with another loopback address as its source, but does not read the response.
 async fn ask_and_read_nothing(client: &Client, target: &str, from: u8) -> Raw {
     let socket = TcpSocket::new_v4().expect("a socket");
-    socket.bind(SocketAddr::from(([127, 0, 0, from], 0))).expect("the loopback has this address");
+    socket.bind(SocketAddr::from(([127, 0, 0, from], 0))).expect("a valid loopback address");
     // With its default size, the kernel's receive buffer would accept much of the object even
     // though the client reads nothing.
     socket.set_recv_buffer_size(4096).expect("a size");

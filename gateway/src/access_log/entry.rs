@@ -114,8 +114,8 @@ impl Entry {
         }))
     }
 
-    /// Returns whether the OM must check if an ACL was needed to allow the request. Only access
-    /// logs record this.
+    /// Returns whether the OM must report if the request was allowed only because of an ACL. Only
+    /// access logs need this information.
     pub(crate) fn asks_for_acl(&self) -> bool {
         self.own.is_some()
     }

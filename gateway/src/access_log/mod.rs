@@ -30,15 +30,14 @@ use waiting::Waiting;
 pub(crate) use entry::{Arrival, Deletion, Entry, LogDetails};
 pub(crate) use waiting::Lines;
 
-/// Divisor that limits the share of one bucket: its records may use at most an eighth of the
-/// memory.
+/// Limits each bucket's records to one eighth of the buffer memory.
 const SHARE_OF_ONE: usize = 8;
 
 #[derive(Debug, Clone)]
 pub struct AccessLogConfig {
-    /// Maximum time that a record waits for others before it is delivered.
+    /// Maximum time that a record is buffered before delivery.
     pub roll_after: Duration,
-    /// Size at which the records of a bucket are delivered without waiting for more.
+    /// Buffered size at which a bucket's records are delivered immediately.
     pub roll_bytes: usize,
     /// Maximum memory for records that have not been delivered yet, in bytes. Further records are
     /// lost. Each bucket may use only part of this memory.
@@ -66,8 +65,8 @@ pub(crate) struct AccessLogs {
     pub(crate) config: AccessLogConfig,
     pub(crate) known: Known,
     pub(crate) waiting: Mutex<Waiting>,
-    /// Notified when a record arrives while no others are waiting, and when a bucket has enough
-    /// records to deliver.
+    /// Notified when the buffer receives its first record, and when a bucket has enough records to
+    /// deliver.
     pub(crate) changed: Notify,
 }
 
@@ -90,7 +89,8 @@ impl AccessLogs {
         metrics::counter!("gateway_access_log_records_total").increment(1);
         let mut waiting = self.waiting.lock();
         let is_full = waiting.bytes() + line.len() > self.config.memory;
-        // If one bucket's records cannot be delivered, only that bucket loses records.
+        // The per-bucket limit keeps one bucket's undeliverable records from crowding out those of
+        // other buckets.
         if is_full || waiting.bytes_of(logged.id) + line.len() > self.config.memory / SHARE_OF_ONE {
             drop(waiting);
             return lost(1, "no room");

@@ -1,4 +1,4 @@
-//! Records that wait in memory for delivery.
+//! In-memory buffer of records awaiting delivery.
 
 use std::collections::BTreeMap;
 

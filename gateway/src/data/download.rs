@@ -28,8 +28,8 @@ use crate::reply::ReplyBody;
 /// then causes an error response instead of a broken connection, and the head and the body are sent
 /// in one write.
 const MAX_WHOLE: u64 = 128 << 10;
-/// Number of times that the gateway asks the OM for new locations before it gives up. Each received
-/// byte resets the count.
+/// Number of times that the gateway asks the OM for new locations before it gives up. The count
+/// resets whenever the read makes progress.
 const REFRESHES: u32 = 3;
 
 /// Identifies the object to read.
@@ -123,8 +123,8 @@ pub(crate) struct ReadObject {
     pieces: VecDeque<BlockPiece>,
     opener: Option<StreamDecryptor>,
     current: Option<ByteStream>,
-    /// Number of times that the gateway may still ask the OM for new locations. Received bytes
-    /// reset it to [`REFRESHES`].
+    /// Remaining attempts to get new locations from the OM. Reset to [`REFRESHES`] whenever the
+    /// read makes progress.
     refreshes: u32,
     /// Maximum number of bytes to request at a time. `None` requests all known pieces.
     step: Option<u64>,

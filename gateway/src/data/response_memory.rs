@@ -1,4 +1,4 @@
-//! Memory for responses on their way to clients.
+//! Memory accounting for responses that are being sent.
 //!
 //! The bytes of a response stay in memory until the client has received them, which can take a long
 //! time. A response that is larger than the buffers of its connection therefore reserves memory
@@ -70,7 +70,8 @@ impl ResponseMemory {
     }
 }
 
-/// Memory for a page of a listing. It is limited because anyone can list a public bucket.
+/// Memory reservation for one page of a listing. Listings need a memory limit because anyone can
+/// list a public bucket.
 #[derive(Debug)]
 pub(crate) struct PageMemory(MemoryReservation);
 

@@ -1,8 +1,8 @@
 //! Writes the bytes of an object into blocks.
 //!
-//! If a block fails, its bytes are written to another one as long as they are still in memory.
-//! Otherwise only the client still has them, and the error response asks it to retry. If the
-//! client disconnects before the commit, the write session is abandoned at once.
+//! If a block write fails and the data is still in memory, the gateway writes it to another block.
+//! Otherwise, the gateway returns an error that asks the client to retry. If the client disconnects
+//! before the commit, the write session is abandoned immediately.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -27,11 +27,11 @@ use crate::request_body::RequestBody;
 
 /// Number of blocks of one object that may fail before the client is told to retry.
 const REPLACEMENTS: u32 = 5;
-/// Size below which pieces are copied into a common buffer. Without the copy, each piece would keep
-/// its whole read buffer in memory. A client that sends single bytes would then use thousands of
-/// times as much memory as it sent.
+/// Pieces smaller than this are coalesced into one buffer. Otherwise, each piece would pin its
+/// whole read buffer in memory, and a client that sends single bytes would use thousands of times
+/// as much memory as it sent.
 const SMALL_PIECE: usize = 32 << 10;
-/// Size at which the common buffer is flushed.
+/// Size at which the coalescing buffer is flushed.
 const GATHERED: usize = 64 << 10;
 
 /// Writes the bytes of one write session into blocks.
@@ -292,8 +292,8 @@ impl Drop for BlockSink {
         if self.is_session_taken {
             return;
         }
-        // Do not wait for this call, because the client is gone or needs its response. If it fails,
-        // the session expires, which frees the blocks.
+        // Run this call in the background: the client has either disconnected or is waiting for its
+        // response. If the call fails, the session expires later, which frees the blocks.
         let om = Arc::clone(&self.shared.om);
         let cx = CallContext::local(self.ids.next(), self.shared.config.om_timeout);
         let session = self.session.clone();

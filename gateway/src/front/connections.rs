@@ -59,8 +59,7 @@ pub struct Limits {
     pub header_timeout: Duration,
     /// Time after which an idle connection is closed.
     pub keep_alive: Duration,
-    /// Time after which a connection is closed if the client receives nothing while a write is
-    /// waiting.
+    /// Time after which a connection is closed if a pending write makes no progress.
     pub idle_timeout: Duration,
     /// Grace period for requests in progress at shutdown.
     pub drain_timeout: Duration,
@@ -140,9 +139,9 @@ pub async fn serve(
                 let is_proxy = handler.is_trusted_proxy(remote.ip());
                 let source =
                     if is_proxy { Source::Proxy(remote.ip()) } else { Source::client(remote.ip()) };
-                // While every connection has a request in progress, slow clients are disconnected
-                // to make room for this connection. Further connections wait in the kernel's accept
-                // queue, where they cost us nothing.
+                // If all connections are busy, disconnect slow clients to make room for this one.
+                // Further connections wait in the kernel's accept queue, where they cost us
+                // nothing.
                 let name = listener_name(handler.as_ref());
                 let admitted = tokio::select! {
                     biased;
@@ -316,7 +315,7 @@ fn note_end(ended: hyper::Result<()>, remote: SocketAddr) {
     }
 }
 
-/// Counts an open connection in the metrics until it is dropped.
+/// Guard that counts a connection as open in the metrics until the guard is dropped.
 struct Open(metrics::Gauge);
 
 impl Open {
@@ -333,7 +332,7 @@ impl Drop for Open {
     }
 }
 
-/// Counts a request as in progress until it is dropped.
+/// Guard that counts a request as in progress until the guard is dropped.
 struct Counted(Arc<AtomicUsize>);
 
 impl Counted {

@@ -1,8 +1,9 @@
-//! Connection that limits incomplete request heads. It closes gracefully, so that the client can
-//! still read the last response.
+//! Connection wrapper that enforces limits on partially received request heads. It closes
+//! gracefully, so that the client can still read the last response.
 //!
-//! The layer below ([`super::watched`]) watches writes. Reads have three limits: this module limits
-//! heads, [`crate::data::RequestBody`] limits bodies, and hyper closes idle connections.
+//! The layer below ([`super::watched`]) monitors writes. Read limits are enforced in three places:
+//! here for request heads, in [`crate::data::RequestBody`] for bodies, and in hyper for idle
+//! connections.
 
 use std::future::Future;
 use std::io;
@@ -216,8 +217,8 @@ impl AsyncWrite for IdleIo {
     }
 }
 
-/// Returns the status of a response that hyper itself generated. Our own responses differ: they
-/// have a request id.
+/// Returns the status if hyper generated this response itself. Unlike our responses, hyper's have
+/// no request id.
 fn refusal(answer: &[u8]) -> Option<u16> {
     let status = answer.strip_prefix(b"HTTP/1.1 ")?.get(..3)?;
     let status: u16 = std::str::from_utf8(status).ok()?.parse().ok()?;

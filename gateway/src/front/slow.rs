@@ -1,11 +1,10 @@
 //! Disconnects slow clients while new connections are waiting.
 //!
-//! A client can send its body or receive its response very slowly, and its request occupies a
-//! connection all that time. A few addresses could therefore occupy all connections. To prevent
-//! this, clients must exceed a minimum rate while every connection has a request in progress and a
-//! new connection is waiting. The minimum rate rises every second. Slow clients of the address with
-//! the most connections are disconnected first. A client that never keeps us waiting is never
-//! disconnected.
+//! A client that sends or receives very slowly ties up its connection, so a few addresses could
+//! exhaust all connections. To prevent this, the gateway enforces a minimum transfer rate whenever
+//! all connections are busy and a new one is waiting. The minimum rate rises every second. Slow
+//! clients at the address with the most connections are disconnected first. A client that never
+//! keeps us waiting is never disconnected.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -20,7 +19,7 @@ use crate::data::{FIRST_RATE, MAX_RATE, Pace};
 
 /// Interval at which slow clients are disconnected while a connection is waiting.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// Divisor that limits how many connections are closed at a time: one in 50, but at least one.
+/// Each round disconnects up to 1/50 of the clients. The limit is never less than one.
 const PART_ENDED: usize = 50;
 
 /// Clients of a listener, one for each connection.

@@ -1,10 +1,10 @@
 //! Open connections of a listener, grouped by source address.
 //!
 //! Each address may hold only a share of the connections. When there is no room for a new
-//! connection, an idle one is closed. If the address of the new connection has reached its own
-//! limit, it loses its oldest idle connection. Otherwise, the address with the most idle
-//! connections loses its oldest one. A client that floods the server with idle connections
-//! therefore loses its own connections, and a request in progress is never interrupted.
+//! connection, the table evicts the oldest idle connection of one address: the new connection's own
+//! address if that is at its limit, or else the address with the most idle connections. A client
+//! that floods the server with idle connections therefore evicts only its own, and a request in
+//! progress is never interrupted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -172,8 +172,7 @@ impl State {
         }
     }
 
-    /// Updates the connections of a source, and its position in the order of sources with idle
-    /// connections.
+    /// Updates a source's connections and its position in the eviction order.
     fn change<T>(
         &mut self,
         source: Source,

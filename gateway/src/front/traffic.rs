@@ -1,5 +1,4 @@
-//! State that the two sides of a connection share: the side that moves bytes, and the side that
-//! handles requests.
+//! State shared between a connection's I/O layer and its request handler.
 //!
 //! hyper does not report incomplete heads, and it does not return the original bytes of a head that
 //! it rejected or corrected. This module therefore keeps a copy of each head until hyper has
@@ -37,9 +36,9 @@ struct Head {
     is_whole: bool,
 }
 
-/// Marks a head in which more than one header determines where the body ends. hyper uses one of
-/// these headers and drops the others, even if they are identical, but a proxy in front of us may
-/// have used another one.
+/// Marks a head that has more than one framing header (`Content-Length` or `Transfer-Encoding`).
+/// hyper keeps one and drops the rest, even if they are identical, but a proxy in front of us may
+/// have chosen differently.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct AmbiguousFraming;
 

@@ -1,7 +1,7 @@
 //! Connection that detects stalled and slow receivers.
 //!
-//! This layer sits below TLS, because TLS buffers 64 KiB before it reports that a write has to
-//! wait. Here, every write that waits for the client is visible at once, even a TLS alert.
+//! This layer sits below TLS, because TLS buffers 64 KiB before a write blocks. At this level,
+//! every blocked write is visible immediately, even that of a TLS alert.
 
 use std::future::Future;
 use std::io;
@@ -18,7 +18,7 @@ use crate::data::Pace;
 pub(super) struct Watched {
     stream: TcpStream,
     watch: Watch,
-    /// Number of bytes that the client has received since the last time a write had to wait.
+    /// Number of bytes that the client has received since a write last blocked.
     taken: u64,
     /// Timer that runs while a write is waiting for the client. Completes with the reason for
     /// closing the connection.
@@ -28,8 +28,7 @@ pub(super) struct Watched {
 /// Limits on how slowly a client may receive its response.
 #[derive(Debug, Clone)]
 pub(super) struct Watch {
-    /// Time after which a connection is closed if the client receives nothing while a write is
-    /// waiting.
+    /// Time after which a connection is closed if a pending write makes no progress.
     pub(super) idle: Duration,
     /// Measures the client's transfer rate. Also signals when the connection must be closed to make
     /// room for others.
@@ -50,8 +49,7 @@ impl Watched {
         Self { stream, watch, taken: 0, stalled: None }
     }
 
-    /// Starts a timer if a write has to wait for the client, and stops it once the client has
-    /// received more.
+    /// Starts a timer when a write blocks, and stops it when the write makes progress.
     fn watch(
         &mut self,
         outcome: Poll<io::Result<usize>>,

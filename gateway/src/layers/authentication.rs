@@ -1,8 +1,8 @@
 //! Authenticates S3 requests, and passes only authenticated requests to the service behind this
 //! layer.
 //!
-//! IAM calls and website visits do not pass through this layer: the signatures of IAM calls cover
-//! the body, and website visitors do not sign their requests.
+//! IAM calls and website requests bypass this layer: IAM signatures cover the body, and website
+//! requests are unsigned.
 
 use std::convert::Infallible;
 use std::sync::Arc;

@@ -1,9 +1,9 @@
 //! Answers the health checks of load balancers and container platforms, which do not sign their
 //! requests.
 //!
-//! The paths of these checks are also valid object paths, for example the object `live` in the
-//! bucket `health`. Only an unsigned GET or HEAD request for exactly one of these paths is a health
-//! check. All other requests for these buckets pass through this layer.
+//! The health check paths are also valid object paths, for example the object `live` in the bucket
+//! `health`. Only an unsigned GET or HEAD request for exactly one of these paths is a health check.
+//! All other requests for these buckets are forwarded to the next layer.
 
 use std::convert::Infallible;
 use std::fmt;
@@ -31,8 +31,7 @@ impl fmt::Debug for ReadyCheck {
 }
 
 impl Default for ReadyCheck {
-    /// Returns a check that always succeeds: without other conditions, the gateway is ready as soon
-    /// as it serves requests.
+    /// Returns a check that always reports the gateway as ready.
     fn default() -> Self {
         Self(Arc::new(|| true))
     }

@@ -67,8 +67,8 @@ fn check(exchange: &Exchange, request: &Request) -> Result<(), S3Error> {
     }
     let size: usize =
         request.headers().iter().map(|(name, value)| name.as_str().len() + value.len()).sum();
-    // This is a limit of S3, not of IAM. For IAM calls, the connection's limit for the whole head
-    // is enough.
+    // This limit applies only to S3. IAM calls are bounded by the connection's limit on the whole
+    // head.
     if size > MAX_HEADER_BYTES && exchange.endpoint != Endpoint::Iam {
         let error = S3Error::new(S3ErrorCode::RequestHeaderSectionTooLarge);
         return Err(error.field("MaxSizeAllowed", MAX_HEADER_BYTES.to_string()));

@@ -17,7 +17,7 @@ use crate::context::Shared;
 use crate::exchange::Exchange;
 use crate::reply;
 
-/// The outermost layer. It starts the [`Exchange`] that all others use.
+/// The outermost layer. It creates the [`Exchange`] that the other layers use.
 #[derive(Clone)]
 pub(crate) struct RequestIdLayer(pub(crate) Arc<Shared>);
 

@@ -5,9 +5,8 @@
 //! usually gets memory at once, and an upload in progress never waits for memory that others hold.
 //!
 //! No client can take all of the memory, because each may hold only its share ([`shares`]). While a
-//! body is waiting for memory, the clients that keep it waiting must be faster than a minimum rate,
-//! which rises every second ([`Pace`]). The requests of slower clients are aborted, the slowest
-//! first.
+//! body is waiting for memory, the clients that hold that memory must sustain a minimum transfer
+//! rate, which rises every second ([`Pace`]). Requests below this rate are aborted, slowest first.
 
 mod pace;
 mod shares;
@@ -41,8 +40,8 @@ pub(crate) const MIN_MEMORY: usize = 4 * (WINDOW + OVERHEAD);
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// Minimum rate after the first second of waiting, in bytes per second. It doubles every second.
 pub(crate) const FIRST_RATE: u64 = 1 << 10;
-/// Upper limit of the minimum rate. A client that is at least this fast is never disconnected: it
-/// may be a legitimate client on a slow line, and sustaining this rate is expensive for an
+/// Cap on the required minimum rate. A client that is at least this fast is never disconnected: it
+/// may be a legitimate client on a slow link, and sustaining this rate is expensive for an
 /// attacker.
 pub(crate) const MAX_RATE: u64 = 64 << 10;
 
@@ -224,8 +223,8 @@ impl State {
     }
 }
 
-/// Memory that one body may use. It is freed once this value and all bytes that were held in it
-/// have been dropped.
+/// Memory budget of one body. It is released once this value and all buffers charged to it have
+/// been dropped.
 #[derive(Debug)]
 pub(crate) struct MemoryReservation(Arc<Lease>);
 

@@ -12,13 +12,14 @@ use http::Extensions;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// Minimum rate over a minute of waiting. Legitimate clients are faster, even on a slow line.
+/// Minimum average rate over one minute of waiting for the client. Legitimate clients are faster,
+/// even on a slow link.
 const MIN_BYTES_PER_SECOND: u64 = 512;
 const MINUTE: Duration = Duration::from_secs(60);
 /// Length of a measurement window. The rate is measured over the current window and the previous
 /// one.
 const WINDOW: Duration = Duration::from_secs(10);
-/// Minimum waiting time before the rate is known.
+/// Time that we must have spent waiting for the client before its rate is meaningful.
 const MIN_WAIT: Duration = Duration::from_secs(3);
 
 /// The client sent its body too slowly.
@@ -38,7 +39,7 @@ pub(crate) struct Pace {
 struct State {
     /// Time when we started waiting for the client to send or receive the next bytes.
     waits_since: Option<Instant>,
-    /// Whether we have already waited for the client to receive more of its response.
+    /// Whether a write of the current response has already blocked on the client.
     has_held_back: bool,
     now: Stretch,
     before: Stretch,

@@ -13,7 +13,7 @@ use om_api::UserId;
 /// A user of memory: the gateway itself, or an account at an IP address.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum MemoryUser {
-    /// The gateway's own work, which has no limit of its own.
+    /// The gateway's background work, which is exempt from per-user limits.
     System,
     Client {
         /// `None` if the request is not signed, or its signature has not been verified yet.
@@ -129,9 +129,9 @@ impl Shares {
         self.used + bytes <= self.total / 2 && self.allows(user, bytes)
     }
 
-    /// Returns whether the user may reserve memory that it could do without. A client can hold such
-    /// memory for a long time, so it is available only while at most a third of the total is in
-    /// use. Other reservations can use the rest.
+    /// Returns whether the user may reserve optional memory, such as for read-ahead. A client can
+    /// hold such memory for a long time, so it is granted only while at most a third of the pool is
+    /// in use. The rest is left for other reservations.
     pub(super) fn may_spare(&self, user: &MemoryUser, bytes: usize) -> bool {
         self.used + bytes <= self.total / 3 && self.allows(user, bytes)
     }

@@ -1,5 +1,5 @@
-//! S3 Control's account-level Block Public Access settings, which limit how public an account's
-//! buckets can be.
+//! S3 Control's account-level Block Public Access settings, which restrict public access to all of
+//! an account's buckets.
 
 use bucket_config::PublicAccessBlock;
 use gateway_core::payload::PayloadPlan;

@@ -216,8 +216,8 @@ fn longer_tag(info: &ObjectInfo, added: Md5) -> Result<ETag, S3Error> {
     Ok(ETag { md5, parts: Some(parts) })
 }
 
-/// Returns the checksum of the extended object, or `None` if the two checksums cannot be combined:
-/// no checksum is better than a wrong one.
+/// Returns the checksum of the extended object, or `None` if the two checksums cannot be combined.
+/// Omitting the checksum is safer than storing a wrong one.
 fn longer_checksum(
     info: &ObjectInfo,
     added: Option<&Checksum>,

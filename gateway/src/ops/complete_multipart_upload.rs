@@ -152,9 +152,9 @@ impl CompleteMultipartUpload {
             self.customer.as_ref(),
         );
         if let Some(completed) = info.completed {
-            // The upload has already been completed, so this is probably a retry by a client that
-            // did not get the response. A request that names other parts is not a retry, and gets
-            // the error that the upload no longer exists.
+            // The upload has already been completed, so this is probably a retry after a lost
+            // response. A request that lists different parts is not a retry and gets
+            // `NoSuchUpload`.
             let same = named_etag(named) == Some(completed.etag);
             return if same {
                 Ok(Attempt::Done(completed, encryption))
@@ -201,7 +201,7 @@ impl CompleteMultipartUpload {
         }
     }
 
-    /// Returns the upload, and its parts up to the last one that the client names.
+    /// Returns the upload and its stored parts, up to the last part that the client listed.
     async fn stored_parts(
         &self,
         cx: &OpContext,
@@ -233,8 +233,8 @@ fn invalid_part(number: u16) -> S3Error {
     S3Error::new(S3ErrorCode::InvalidPart).field("PartNumber", number.to_string())
 }
 
-/// Compares the named parts with the stored ones, and computes the properties of the resulting
-/// object.
+/// Compares the parts that the client listed with the stored parts, and computes the properties of
+/// the resulting object.
 fn compose(
     named: &[CompletedPart],
     stored: &BTreeMap<PartNumber, PartSummary>,
@@ -433,7 +433,7 @@ mod tests {
         let stored = stored(&[(1, b"hello "), (3, b"world"), (4, b"unlisted")]);
         let algorithm = Some((ChecksumAlgorithm::Crc32, ChecksumType::FullObject));
         let composition =
-            compose(&[named(1), named(3)], &stored, algorithm).expect("both are there");
+            compose(&[named(1), named(3)], &stored, algorithm).expect("both parts exist");
         assert_eq!(composition.checksum.map(|found| found.checksum), Some(sum(b"hello world")));
         assert_eq!(composition.etag.parts, Some(2));
         assert_eq!(composition.parts.iter().map(|part| part.object.0).collect::<Vec<_>>(), [1, 3]);
@@ -444,7 +444,7 @@ mod tests {
         let whole = sum(b"hello world");
         let mut stored = stored(&[(1, b"hello "), (2, b"world"), (3, b"!")]);
         for (n, offset) in [(1, 0), (2, 6)] {
-            let part = stored.get_mut(&number(n)).expect("it is there");
+            let part = stored.get_mut(&number(n)).expect("the part exists");
             part.checksum = None;
             part.range_of = Some(Box::new(RangeSource {
                 object: ObjectId(9),
@@ -456,7 +456,7 @@ mod tests {
         let checksum = |numbers: &[u64]| {
             let parts: Vec<_> = numbers.iter().copied().map(named).collect();
             compose(&parts, &stored, None)
-                .expect("all are there")
+                .expect("all parts exist")
                 .checksum
                 .map(|found| found.checksum)
         };
@@ -485,7 +485,7 @@ mod tests {
         let stored = stored(&[(1, b"hello")]);
         let parts = [named(1)];
         let algorithm = Some((ChecksumAlgorithm::Crc32, ChecksumType::FullObject));
-        let composition = compose(&parts, &stored, algorithm).expect("it is there");
+        let composition = compose(&parts, &stored, algorithm).expect("the part exists");
         let check = |expected: Expected| code(expected.check(&parts, &stored, &composition));
         let right = encoding::base64_encode(sum(b"hello").digest());
         assert_eq!(check(Expected { size: Some(5), ..Expected::default() }), None);

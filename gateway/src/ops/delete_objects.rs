@@ -47,8 +47,8 @@ impl Operation for DeleteObjects {
     }
 
     async fn run(self, cx: &mut OpContext) -> Result<Outcome, S3Error> {
-        // Delete an empty list first. This fails if the bucket does not exist or the requester has
-        // no access to it, and the gateway then does not read the body.
+        // Check access first by deleting an empty list of keys. If the bucket is missing or access
+        // is denied, the request fails before the gateway reads the body.
         delete(cx, &self.bucket, Vec::new()).await?;
         let body = cx.read_document(self.plan, MAX_DELETE_BODY).await?;
         let Document { quiet, objects } = Document::parse(&body)?;

@@ -13,8 +13,8 @@ use crate::context::OpContext;
 use crate::data::Located;
 use crate::reply::set;
 
-/// Encryption that a write requests, or the error if its headers are invalid. Like S3, the gateway
-/// reports this error only to requesters who may write, so the OM checks the permission first.
+/// Encryption that a write requests, or the error if its headers are invalid. The error is deferred
+/// until the OM has authorized the write, because S3 reports it only to authorized requesters.
 pub(super) struct EncryptionRequest(Result<WriteEncryption, S3Error>);
 
 impl EncryptionRequest {
@@ -105,8 +105,8 @@ pub(super) fn rejected(why: &EncryptionRejected) -> S3Error {
     }
 }
 
-/// Checks that the request has the customer key of the object or upload. If the object or upload
-/// has no customer key, the request must not have one either.
+/// Checks that the request supplies the right SSE-C key for the object or upload. If the object or
+/// upload does not use SSE-C, the request must not supply a key.
 pub(super) fn check_key(
     encryption: Option<&EncryptionInfo>,
     customer: Option<&CustomerKey>,
@@ -117,8 +117,8 @@ pub(super) fn check_key(
     compare_key(encryption, customer, other_key)
 }
 
-/// Checks the key of a request that reads an object. Unlike in [`check_key`], the error for a wrong
-/// key is `AccessDenied`, as in AWS.
+/// Checks the SSE-C key of a read. Unlike [`check_key`], it returns `AccessDenied` for a wrong key,
+/// as AWS does.
 pub(super) fn check_read_key(
     encryption: Option<&EncryptionInfo>,
     customer: Option<&CustomerKey>,

@@ -94,8 +94,8 @@ impl Operation for GetObjectAttributes {
     }
 }
 
-/// Returns the number in a header. A number that is too large for `u16` becomes the maximum, which
-/// makes no difference, because S3 has at most 10,000 parts.
+/// Parses a numeric header, saturating at `u16::MAX`. This is harmless, because an object has at
+/// most 10,000 parts.
 fn number(request: &S3Request, name: &'static str) -> Result<Option<u16>, S3Error> {
     let Some(text) = request.header(name)? else { return Ok(None) };
     let number: u32 = text

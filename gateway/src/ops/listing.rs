@@ -16,8 +16,8 @@ pub(super) async fn list<O: Operation>(
     let reservation = match PageMemory::now(cx) {
         Some(reservation) => reservation,
         None => {
-            // Waiting for memory can disconnect slow clients. Anonymous requesters who may not list
-            // the bucket must not cause this, so reject them first.
+            // A request that waits for memory can get slow clients disconnected. Check an anonymous
+            // requester's permission first, so that unauthorized requests cannot trigger this.
             if request.is_anonymous {
                 perform::<O>(request, cx).await?;
             }

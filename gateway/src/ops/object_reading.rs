@@ -166,8 +166,8 @@ impl Reading {
     }
 }
 
-/// Returns the error for a delete marker. If the request names the marker's version, the error says
-/// that this version cannot be read. Otherwise, it says that the key does not exist.
+/// Returns the error for reading a delete marker: `MethodNotAllowed` if the request specifies the
+/// marker's version, and `NoSuchKey` otherwise.
 pub(super) fn unreadable_version(
     key: &ObjectKey,
     asked: Option<VersionId>,

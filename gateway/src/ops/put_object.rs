@@ -160,8 +160,9 @@ impl PutObject {
     }
 }
 
-/// Size that no object can have. Opening a key with this size serves as a permission check: the OM
-/// never opens it, and reports the size as too large only to requesters who may write.
+/// An impossible object size, used to probe write permission. The OM always refuses to open a key
+/// with this size, but it authorizes first, so only requesters with write permission get the size
+/// error.
 pub(super) const NEVER_OPENED: u64 = u64::MAX;
 
 /// Interprets the result of a permission check, which requests the impossible size

@@ -1,4 +1,4 @@
-//! Looks up and changes a single version, for several operations.
+//! Shared helpers that look up or update a single object version.
 
 use gateway_core::{S3Error, S3ErrorCode};
 use http::{HeaderName, HeaderValue};

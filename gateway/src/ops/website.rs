@@ -30,7 +30,7 @@ pub(crate) async fn serve(request: &S3Request, cx: &OpContext) -> Result<Reply, 
     }
     match &website {
         WebsiteConfiguration::Site(site) => page(request, cx, &website, site, key).await,
-        // This configuration redirects every request, so the function has already returned.
+        // Unreachable: the function returns early for a configuration that redirects every request.
         WebsiteConfiguration::RedirectAll(_) => {
             Err(S3Error::new(S3ErrorCode::InternalError).into())
         }

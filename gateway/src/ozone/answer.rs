@@ -20,8 +20,8 @@ use crate::audit::{AuditParameters, AuditRecord};
 impl FrontEnd {
     /// Executes a command, and returns a response with a status.
     ///
-    /// If the cluster is unavailable, returns `Err` with the message of an exception instead. A
-    /// client that receives an exception repeats the command up to 500 times.
+    /// If the cluster is unavailable, returns `Err` with an exception message instead. A client
+    /// that receives an exception retries the command up to 500 times.
     pub(super) async fn answer(
         self: &Arc<Self>,
         caller: &Caller,
@@ -121,7 +121,7 @@ impl FrontEnd {
     }
 }
 
-/// Returns whether clients repeat the command if they get the status `SCM_IN_SAFE_MODE`.
+/// Returns whether clients retry the command after the status `SCM_IN_SAFE_MODE`.
 fn is_repeated_in_safe_mode(kind: Kind) -> bool {
     matches!(kind, Kind::CreateKey | Kind::CreateFile | Kind::AllocateBlock)
 }

@@ -1,4 +1,4 @@
-//! Buckets.
+//! Bucket commands of the Ozone protocol.
 
 use om_api::{
     BucketInfo as OmBucket, BucketLayout, CreateBucket as Create, CreateBucketRejected,
@@ -22,7 +22,7 @@ use super::volumes::{changed_quota, quota, shown_quota, volume_refused};
 const MAX_LISTED: u32 = 1_000;
 /// Storage type `DISK`.
 const DISK: i32 = 1;
-/// Metadata of buckets whose files clients encrypt, each with its own key.
+/// Metadata key for Ozone's GDPR mode, in which clients encrypt each file with its own key.
 const GDPR: &str = "gdprEnabled";
 
 impl Command<'_> {
@@ -158,8 +158,8 @@ impl Command<'_> {
     }
 }
 
-/// Refuses settings that determine how files are stored, and that Trioxide does not support.
-/// Ignoring them would store files unencrypted that must be encrypted.
+/// Rejects storage settings that Trioxide does not support. If they were ignored, files that must
+/// be encrypted would be stored in plaintext.
 fn check_storage(
     encryption: Option<&BucketEncryption>,
     replication: Option<DefaultReplication>,
@@ -185,7 +185,8 @@ fn to_info(bucket: OmBucket) -> BucketInfo {
         BucketLayout::ObjectStore => Layout::Legacy,
         BucketLayout::FileSystem => Layout::FileSystemOptimized,
     };
-    // Clients reject negative ids, and the highest bit of a bucket's id encodes its layout.
+    // Clear the highest bit, which encodes the bucket's layout, because clients reject negative
+    // ids.
     let id = bucket.id.0 & i64::MAX.cast_unsigned();
     BucketInfo {
         volume: bucket.volume.as_str().to_owned(),

@@ -123,14 +123,14 @@ pub(super) struct Bucket {
 }
 
 impl Bucket {
-    /// Returns whether the bucket has real directories. In other buckets, keys that end in a slash
-    /// represent them.
+    /// Returns whether the bucket has real directories. Other buckets emulate directories with keys
+    /// that end in a slash.
     pub(super) fn has_directories(&self) -> bool {
         self.info.layout == BucketLayout::FileSystem
     }
 }
 
-/// Returns the refusal for a rejection that every call on a bucket can return.
+/// Converts a rejection that is common to all bucket calls to an Ozone status.
 pub(super) fn refused(why: BucketRejected, bucket: &BucketPath) -> Refusal {
     match why {
         BucketRejected::Denied(why) => denied(why),

@@ -44,14 +44,14 @@ const SMALL_FRAME: usize = 16 << 10;
 /// Each field takes about `FIELD_BYTES` in memory.
 const MAX_FIELDS: usize = 500_000;
 const FIELD_BYTES: usize = 64;
-/// Maximum time that a request waits for the memory of its fields.
+/// Maximum time that a request waits for the memory needed to decode its fields.
 const FIELDS_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Debug, thiserror::Error)]
 enum Ended {
     #[error(transparent)]
     Io(#[from] std::io::Error),
-    #[error("the client did not log in or accept a response in time")]
+    #[error("timed out waiting for the client to log in or read a response")]
     Timeout,
     #[error(transparent)]
     Opening(#[from] InvalidOpening),
@@ -241,10 +241,10 @@ impl Connection {
     }
 }
 
-/// Reserves the memory that the fields of a request need in addition to the memory of its frame.
+/// Reserves the memory needed to decode a request's fields, on top of the memory for its frame.
 ///
-/// A waiting request keeps the memory of its frame, so requests on several connections can
-/// deadlock. The time limit resolves this: the first request that reaches it is refused, which
+/// A request holds on to its frame's memory while it waits, so requests on different connections
+/// can deadlock. The timeout breaks the deadlock: the first request to time out is rejected, which
 /// frees its memory for the others.
 async fn reserve_for_fields(
     pool: &Arc<MemoryPool>,

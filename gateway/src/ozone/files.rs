@@ -202,7 +202,7 @@ impl Command<'_> {
             self.check_parents(&bucket, &path, is_file).await?;
         }
         match self.put_empty(&bucket, key).await {
-            // Another client has created it in the meantime.
+            // Another client created the directory concurrently.
             Err(refusal) if refusal.status == Status::FileAlreadyExists => Err(exists()),
             // One of the parents is a file.
             Err(refusal) if refusal.status == Status::NotAFile => {
@@ -303,7 +303,7 @@ pub(super) fn no_such_file(path: &FilePath) -> Refusal {
     Refusal::new(Status::FileNotFound, format!("no such file or directory: {}", path.as_str()))
 }
 
-/// Returns the information that every key has.
+/// Returns the fields that are common to all keys.
 pub(super) fn plain_info(bucket: &Bucket, key: &str, modified: Timestamp) -> KeyInfo {
     KeyInfo {
         volume: bucket.path.volume().as_str().to_owned(),

@@ -6,9 +6,9 @@
 //! - The *data port* speaks the datanodes' protocol over gRPC (`data/`). The gateway relays the
 //!   bytes to and from Trioxide's datanodes, as it does for S3.
 //!
-//! A client may use any gateway, and fails over to the next one. Files that are being written are
-//! an exception: only the gateway that opened such a file knows its bytes. If that gateway dies,
-//! closing the file fails, and no part of it becomes visible.
+//! A client may use any gateway, and fails over to the next one. Files that are open for writing
+//! are the exception, because their state exists only on the gateway that opened them. If that
+//! gateway dies, closing the file fails, and no part of the file becomes visible.
 //!
 //! The protocol itself is in the package `ozone-core`. `docs/ozone.md` says what is supported.
 
@@ -55,8 +55,8 @@ pub struct OzoneConfig {
     /// Host name or address at which clients reach the data port. `None` means the address that
     /// they used for the RPC port.
     pub data_host: Option<String>,
-    /// Users that may connect without a token, each with the access key whose identity they get.
-    /// The name `*` stands for all users that are not listed.
+    /// Users that may connect without a token, each mapped to the access key that they act as. The
+    /// name `*` matches all users that are not listed.
     pub simple_users: BTreeMap<String, AccessKeyId>,
     /// PEM certificate that clients must trust on the data port, if the port uses TLS.
     pub ca: Option<String>,

@@ -16,8 +16,8 @@ use super::identity::must_log_in_again;
 pub(super) struct Refusal {
     pub(super) status: Status,
     pub(super) message: String,
-    /// Whether the command had no effect because the cluster was unavailable, so that the client
-    /// can repeat it.
+    /// Whether the client can safely retry: the cluster was unavailable, so the command had no
+    /// effect.
     pub(super) can_repeat: bool,
 }
 

@@ -11,8 +11,8 @@ use types::RaftRole;
 
 use super::call::Command;
 
-/// OM version to report. Clients use it to decide which types of requests to send. Version 3 needs
-/// the fewest, and makes clients reject `hsync` without sending it.
+/// OM version to report, which determines the request types that clients use. Version 3 requires
+/// the fewest types, and makes clients reject `hsync` locally.
 const OM_VERSION: i32 = 3;
 /// Maximum time to wait for the list of processes. It is short, because every client waits for it
 /// when it starts.
@@ -61,7 +61,7 @@ fn to_info(process: &Process) -> ServiceInfo {
     });
     let (host, ports) = (process.host.clone(), ports.collect());
     let kind = match process.kind {
-        // Like the leader in Ozone, a gateway executes every command.
+        // Report a gateway as a leader, because it accepts every command.
         ServiceKind::Gateway => return om(host, ports, &process.name, "LEADER"),
         ServiceKind::Om => {
             let is_leader = process.role == Some(RaftRole::Leader);

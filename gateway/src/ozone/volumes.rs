@@ -1,4 +1,4 @@
-//! Volumes.
+//! Volume commands of the Ozone protocol.
 
 use om_api::{
     CreateVolume as Create, DeleteVolume, GetVolume, ListVolumes as List, Quota, SetVolume, UserId,

@@ -4,10 +4,10 @@
 //! periodically (PutBlock). After an error, it requests another visible block and sends the
 //! uncommitted chunks again. At the end, it commits the file with the length of each visible block.
 //!
-//! The gateway writes the bytes to ordinary Trioxide blocks. Each PutBlock ends the current one, so
-//! all committed bytes are durable on the datanodes, and a failed block can lose only uncommitted
-//! bytes. An encrypted file is one continuous stream that cannot be resumed, so a failed block ends
-//! the whole write.
+//! The gateway writes the bytes to ordinary Trioxide blocks. Each PutBlock closes the current
+//! stored block, so all committed bytes are durable on the datanodes, and a block failure can lose
+//! only uncommitted bytes. An encrypted file is one continuous stream that cannot be resumed, so a
+//! block failure aborts the whole write.
 
 use std::collections::BTreeMap;
 use std::future::ready;
@@ -48,8 +48,8 @@ use crate::context::{CallIds, OpContext, Shared};
 use crate::data::BlockSink;
 use crate::ops::Sealing;
 
-/// Time after which an open encrypted file is abandoned if it receives no requests. It keeps its
-/// memory while it is idle, so it cannot stay open as long as other files.
+/// Idle timeout of an open encrypted file. It is shorter than for other files, because an encrypted
+/// file cannot release its memory while idle.
 const IDLE_ENCRYPTED: Duration = Duration::from_secs(3600);
 /// Time after which the bytes of an idle file are flushed to the datanodes, which frees the memory
 /// that the file holds.
@@ -63,7 +63,7 @@ const MAX_OPEN: usize = 100_000;
 /// Number of committed files to remember. If the response to a commit is lost, the client commits
 /// again and must get the same response.
 const MAX_COMMITTED: usize = 10_000;
-/// Maximum time that a chunk waits for earlier chunks, which may arrive after it.
+/// Maximum time that an out-of-order chunk waits for the chunks that precede it.
 const ORDER_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Files that are open on this gateway, keyed by the number that identifies them in the protocol.

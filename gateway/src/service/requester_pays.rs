@@ -1,7 +1,7 @@
 //! Requester Pays: if a requester has agreed to pay, the response says whether they are charged.
 //!
-//! The OM decides which requesters must agree. If a requester has agreed, the gateway asks the OM
-//! whether the bucket, or the source of a copy, charges its requesters.
+//! The OM decides which requesters must agree to pay. If a requester has agreed, the gateway asks
+//! the OM whether Requester Pays is enabled on the bucket or on the source bucket of a copy.
 
 use bucket_config::service::Payer;
 use bucket_config::{ConfigKind, RequestPayment};

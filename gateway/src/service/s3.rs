@@ -56,8 +56,8 @@ async fn respond(request: AuthenticatedRequest) -> Result<Reply, S3Error> {
             entry.set_signing(&context);
             true
         }
-        // The body of a form upload names the signer, who determines the bucket. Until the body has
-        // been read, assume that the bucket has an access log.
+        // A form upload's bucket depends on the signer's volume, and the signer is named in the
+        // body. Until the body has been read, assume that the bucket has an access log.
         None => operation == S3Operation::PostObject,
     };
     let is_anonymous = authentication.is_anonymous();

@@ -28,14 +28,14 @@ pub struct MemoryBlocks {
 
 impl MemoryBlocks {
     pub fn committed(&self) -> usize {
-        self.put.lock().expect("no panic under the lock").len()
+        self.put.lock().expect("the lock is not poisoned").len()
     }
 
     /// Returns all stored bytes, block by block.
     pub fn stored(&self) -> Vec<u8> {
         self.put
             .lock()
-            .expect("no panic under the lock")
+            .expect("the lock is not poisoned")
             .values()
             .flat_map(|bytes| bytes.to_vec())
             .collect()
@@ -44,7 +44,7 @@ impl MemoryBlocks {
     /// Flips a stored bit and keeps the checksums valid, as an attacker with access to the disk
     /// could.
     pub fn flip_a_bit(&self, at: usize) {
-        let mut blocks = self.put.lock().expect("no panic under the lock");
+        let mut blocks = self.put.lock().expect("the lock is not poisoned");
         let block = blocks.values_mut().find(|bytes| bytes.len() > at).expect("a longer block");
         let mut bytes = block.to_vec();
         bytes[at] ^= 1;
@@ -75,7 +75,7 @@ impl BlockAccess for MemoryBlocks {
             .freeze();
         let written =
             BlockWritten { length: bytes.len() as u64, checksums: ChunkChecksums::compute(&bytes) };
-        self.streamed.lock().expect("no panic under the lock").insert(request.block, bytes);
+        self.streamed.lock().expect("the lock is not poisoned").insert(request.block, bytes);
         Ok(written)
     }
 
@@ -91,7 +91,7 @@ impl BlockAccess for MemoryBlocks {
         let bytes = match request.content {
             PutContent::Inline(bytes) => bytes,
             PutContent::Streamed => {
-                let streamed = self.streamed.lock().expect("no panic under the lock");
+                let streamed = self.streamed.lock().expect("the lock is not poisoned");
                 streamed
                     .get(&request.block)
                     .cloned()
@@ -99,7 +99,7 @@ impl BlockAccess for MemoryBlocks {
             }
         };
         assert_eq!(ChunkChecksums::compute(&bytes), request.checksums);
-        self.put.lock().expect("no panic under the lock").insert(request.block, bytes);
+        self.put.lock().expect("the lock is not poisoned").insert(request.block, bytes);
         Ok(BlockPut { length: request.length })
     }
 
@@ -109,7 +109,7 @@ impl BlockAccess for MemoryBlocks {
         _: CallContext,
         request: ReadBlock,
     ) -> Result<BlockData, CallError<ReadRejected>> {
-        let bytes = self.put.lock().expect("no panic under the lock").get(&request.block).cloned();
+        let bytes = self.put.lock().expect("the lock is not poisoned").get(&request.block).cloned();
         let bytes = bytes.ok_or(CallError::Rejected(ReadRejected::NoSuchBlock))?;
         let (from, to) = (request.offset as usize, (request.offset + request.length) as usize);
         if to > bytes.len() {
@@ -133,7 +133,7 @@ impl BlockAccess for MemoryBlocks {
         _: CallContext,
         request: ReadChecksums,
     ) -> Result<BlockChecksums, CallError<ReadRejected>> {
-        let bytes = self.put.lock().expect("no panic under the lock").get(&request.block).cloned();
+        let bytes = self.put.lock().expect("the lock is not poisoned").get(&request.block).cloned();
         let bytes = bytes.ok_or(CallError::Rejected(ReadRejected::NoSuchBlock))?;
         let checksums = ChunkChecksums::compute(&bytes);
         Ok(BlockChecksums { length: bytes.len() as u64, checksums })

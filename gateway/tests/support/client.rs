@@ -239,9 +239,7 @@ impl Client {
     /// Connects from another loopback address.
     pub async fn raw_from(&self, last: u8) -> Raw {
         let socket = TcpSocket::new_v4().expect("a socket");
-        socket
-            .bind(SocketAddr::from(([127, 0, 0, last], 0)))
-            .expect("the loopback has this address");
+        socket.bind(SocketAddr::from(([127, 0, 0, last], 0))).expect("a valid loopback address");
         Raw(socket.connect(self.addr).await.expect("the gateway listens"))
     }
 

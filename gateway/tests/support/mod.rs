@@ -30,13 +30,13 @@ pub struct Lines(std::sync::Mutex<Vec<String>>);
 
 impl AuditSink for Lines {
     fn record(&self, line: String) {
-        self.0.lock().expect("no panic under the lock").push(line);
+        self.0.lock().expect("the lock is not poisoned").push(line);
     }
 }
 
 impl Lines {
     pub fn all(&self) -> Vec<String> {
-        self.0.lock().expect("no panic under the lock").clone()
+        self.0.lock().expect("the lock is not poisoned").clone()
     }
 }
 

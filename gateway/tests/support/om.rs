@@ -42,7 +42,7 @@ const AT: Timestamp = Timestamp(1_782_864_000_000);
 
 impl MemoryOm {
     pub fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().expect("no panic under the lock")
+        self.0.lock().expect("the lock is not poisoned")
     }
 
     fn checked(&self, cx: &CallContext, by: &Requester) -> Result<MutexGuard<'_, State>, Denied> {

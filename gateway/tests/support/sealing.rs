@@ -75,8 +75,8 @@ pub fn stored(streams: &Streams, first: u64, length: u64) -> (u64, u64) {
     (of(first).segment_start(first), of(last).segment_end(last))
 }
 
-/// Returns only the streams that these pieces need. A test therefore fails if the reader does not
-/// ask for further streams when it needs them.
+/// Returns only the streams that these pieces need, so that a test fails if the reader forgets to
+/// fetch the remaining streams.
 pub fn open_with(
     info: &EncryptionInfo,
     streams: &Streams,

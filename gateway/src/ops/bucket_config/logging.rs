@@ -57,8 +57,8 @@ impl Operation for PutLogging {
     async fn run(self, cx: &mut OpContext) -> Result<(), S3Error> {
         let body = cx.read_document(self.plan, MAX_SMALL_BODY).await?;
         let logging: Option<LoggingConfiguration> = parse_config(&body)?;
-        // The target's owner owns the log objects, and the log delivery service writes them.
-        // Neither needs a grant, and no one else can get one.
+        // The target bucket's owner and the log delivery service already have access to log
+        // objects, so grants to them are harmless. Grants to anyone else are not supported.
         let needs_none = |grantee: &LogGrantee| match grantee {
             LogGrantee::User(id) => cx.user().is_some_and(|user| user.id.0 == *id),
             LogGrantee::LogDelivery => true,

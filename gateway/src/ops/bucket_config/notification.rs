@@ -25,8 +25,8 @@ impl Operation for PutNotification {
     type Reply = ();
 
     fn parse(request: &S3Request) -> Result<Self, S3Error> {
-        // If the destination did not exist, its notifications would be lost, so clients cannot skip
-        // this check.
+        // Clients may not skip destination validation, because notifications to a missing
+        // destination would be lost.
         if request
             .header(SKIP_VALIDATION)?
             .is_some_and(|value| !value.eq_ignore_ascii_case("false"))

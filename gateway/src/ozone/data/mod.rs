@@ -96,8 +96,8 @@ impl Command<'_> {
             .collect()
     }
 
-    /// Returns the location of a visible block. The client may read the block if `read` is set, and
-    /// write it otherwise.
+    /// Returns the location of a client-visible block, with read access if `read` is set and write
+    /// access otherwise.
     pub(super) fn location(
         &self,
         object: u64,

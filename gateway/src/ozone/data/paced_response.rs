@@ -1,8 +1,8 @@
-//! Response whose memory stays reserved until the client has accepted it.
+//! Response whose memory stays reserved until the client has read it.
 //!
-//! HTTP/2 has flow control for each response, so a client can stop accepting one while its
-//! connection stays responsive. A client that requests many chunks and accepts none could otherwise
-//! fill the server's memory.
+//! HTTP/2 flow control is per stream, so a client can stop reading one response while its
+//! connection stays responsive. Without the reservation, a client could exhaust the server's memory
+//! by requesting many chunks and reading none.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -15,29 +15,29 @@ use tokio::sync::{Notify, oneshot};
 
 use crate::memory::{MemoryReservation, Pace};
 
-/// Size of the pieces that are passed to the HTTP/2 layer. That layer asks for the next piece when
-/// the client has accepted more bytes, which shows how fast the client is.
+/// Size of the pieces that are passed to the HTTP/2 layer. That layer polls for the next piece only
+/// when the client has read more, which lets us measure the client's speed.
 const PIECE: usize = 128 << 10;
 /// Maximum size of a response that needs no memory reservation, because it fits into the
 /// connection's buffers.
 const SMALL: usize = 16 << 10;
-/// Time within which a client must accept a response. Ozone's clients give up after 30 seconds.
+/// Time limit for the client to read a response. Ozone's clients give up after 30 seconds.
 const ACCEPT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Limits for a response.
 pub(super) struct Watch {
     pub(super) room: MemoryReservation,
-    /// Measures how fast the client accepts the response. Also signals when the client is too slow
+    /// Measures how fast the client reads the response. Also signals when the client is too slow
     /// while others wait for memory.
     pub(super) pace: Arc<Pace>,
-    /// Notified when the connection must be closed. Nothing else frees the bytes of a response that
-    /// the client does not accept.
+    /// Notified when the connection must be closed, which is the only way to free a response that
+    /// the client does not read.
     pub(super) stalled: Arc<Notify>,
 }
 
 impl Watch {
-    /// Starts a timer that closes the connection if the client does not accept the response in
-    /// time. Returns the memory that the response holds.
+    /// Starts a timer that closes the connection if the client does not read the response in time.
+    /// Returns the memory that the response holds.
     fn start(self) -> Held {
         let Self { room, pace, stalled } = self;
         let (sender, sent) = oneshot::channel();

@@ -1,4 +1,4 @@
-//! Reads from visible blocks, the blocks that clients see.
+//! Reads from *visible blocks*: the virtual blocks that the gateway presents to Ozone clients.
 
 use bytes::Bytes;
 use datanode_api::CHUNK_BYTES;

@@ -36,9 +36,9 @@ use crate::front::ConnectionTable;
 use crate::memory::{MemoryUser, Pace};
 use crate::ozone::{FrontEnd, accept};
 
-/// Maximum size of a request or response. Chunks have up to 4 MiB.
+/// Maximum size of a request or response. A chunk can be up to 4 MiB.
 const MAX_MESSAGE: usize = (4 << 20) + (64 << 10);
-/// Maximum number of connections, in total and from one address. Each can have buffers of 1 MiB.
+/// Maximum number of connections, in total and per address. Each connection can buffer up to 1 MiB.
 const MAX_CONNECTIONS: usize = 1024;
 const MAX_PER_ADDRESS: usize = 256;
 const MAX_STREAMS: u32 = 64;
@@ -73,7 +73,7 @@ pub(crate) async fn serve(
             let served = tokio::select! {
                 served = serve_connection(service, stream, tls, stopping) => served,
                 () = slot.must_close() => Ok(()),
-                () = stalled.notified() => Err("the client does not accept its responses".into()),
+                () = stalled.notified() => Err("the client is not reading its responses".into()),
             };
             if let Err(error) = served {
                 debug!(%remote, %error, "connection to the Ozone data port ended");

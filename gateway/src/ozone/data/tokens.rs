@@ -30,7 +30,7 @@ pub(crate) struct Grant {
     pub(super) user: DisplayUser,
     /// Id of the object to read, or number of the file to write.
     pub(super) object: u64,
-    /// `None` allows writing.
+    /// `None` for a write token.
     pub(super) read: Option<ReadGrant>,
 }
 
@@ -111,7 +111,8 @@ impl BlockTokens {
         };
         let encoded = encoded.encode_to_vec();
         let password = [sign(&self.0, &encoded).as_ref(), &encoded].concat();
-        // Clients parse the identifier, although only the server needs it.
+        // The identifier must be well-formed, because clients parse it even though they do not use
+        // it.
         let identifier = BlockTokenIdentifier {
             owner: grant.user.id.0.clone(),
             block: format!("{}_{}", block.container, block.local),

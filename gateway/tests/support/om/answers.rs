@@ -4,7 +4,7 @@ use super::*;
 
 pub(super) type Answer<T, R> = Result<T, CallError<R>>;
 
-/// Result of a call that no gateway test needs.
+/// Result of calls that the fake OM does not implement.
 pub(super) fn absent<T, R>() -> Result<T, CallError<R>> {
     Err(CallError::unavailable("the tests do not need this call"))
 }
