@@ -8,7 +8,7 @@
 //! default.
 //!
 //! To add a kind, write a module with the type and its `check`, and add a line to [`kinds!`] below.
-//! The code then compiles only after you add the permissions that protect the new kind
+//! The compiler will then require you to define the permissions for the new kind
 //! (`om/access/src/actions.rs`). Finally, add its XML and its operations to the gateway.
 
 pub mod access;

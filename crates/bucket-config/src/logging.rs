@@ -9,8 +9,8 @@ const MAX_PREFIX: usize = 800;
 
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct LoggingConfiguration {
-    /// The bucket as the client wrote it. A name without a volume refers to the volume of the
-    /// logged bucket.
+    /// Target bucket, as the client specified it. An unqualified name is resolved in the source
+    /// bucket's volume.
     #[n(0)]
     pub target: BucketAddress,
     #[n(1)]

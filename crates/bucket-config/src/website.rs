@@ -107,8 +107,8 @@ pub struct Redirection {
     pub protocol: Option<Protocol>,
     pub host: Option<String>,
     pub key: String,
-    /// Length in bytes of the prefix of `key` that comes from the bucket's configuration. This
-    /// prefix may include a query or a fragment. The rest of the key comes from the request.
+    /// Number of leading bytes of `key` that come from the bucket's configuration. They may include
+    /// a query or a fragment. The rest of the key comes from the request.
     pub given: usize,
     pub status: u16,
 }

@@ -202,7 +202,7 @@ fn lines() -> Vec<&'static str> {
 #[test]
 fn documents_encode_to_the_stored_bytes() {
     let encode = |document: &BucketDocument| {
-        let bytes = minicbor::to_vec(document).expect("memory does not fail");
+        let bytes = minicbor::to_vec(document).expect("in-memory I/O cannot fail");
         let digits: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
         format!("{:?} {digits}", document.kind())
     };
