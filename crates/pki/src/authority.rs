@@ -1,8 +1,8 @@
 //! Certificate authority of a cluster.
 //!
-//! It certifies keys that never leave the process that generated them. It uses only the public key
-//! of a signing request, so a requester cannot choose its own name or permissions. The SCM stores
-//! the authority in its tables and decides which process gets which name.
+//! Private keys never leave the process that generated them. The CA takes only the public key from
+//! a signing request, so a requester cannot choose its own name or permissions. The SCM stores the
+//! CA in its tables and decides which process gets which name.
 
 use std::fmt;
 use std::time::Duration;
@@ -23,8 +23,8 @@ use crate::identity::{IdentityError, Issued, NodeIdentity};
 use crate::verify;
 use crate::{NodeId, NodeName, PeerRole};
 
-/// Validity of the authority's certificate: 20 years. Nothing renews this certificate yet, but a
-/// later release can add renewal before it expires.
+/// Lifetime of the CA certificate: 20 years. Renewal is not implemented yet; this lifetime leaves
+/// ample time to add it.
 const AUTHORITY_VALIDITY: Duration = Duration::from_secs(20 * 365 * 24 * 3600);
 
 /// Certificates are backdated by this much, so that members whose clocks are slow accept them.
@@ -127,8 +127,8 @@ impl ClusterCa {
         })
     }
 
-    /// Creates an identity for the process that holds the authority. The first process of a cluster
-    /// needs this, because no other process can sign its certificate.
+    /// Creates an identity for the process that holds the CA. The first process of a cluster needs
+    /// this, because no other process can sign its certificate.
     pub fn issue(
         &self,
         role: PeerRole,
@@ -179,8 +179,7 @@ impl KeyRequest {
         &self.csr
     }
 
-    /// Checks that the certificate chains to the authority and matches this key, and returns the
-    /// identity.
+    /// Checks that the certificate chains to the CA and matches this key, and returns the identity.
     pub fn accept(self, issued: &Issued) -> Result<NodeIdentity, IdentityError> {
         NodeIdentity::assemble(PrivatePkcs8KeyDer::from(self.key.serialize_der()), issued)
     }

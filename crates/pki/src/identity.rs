@@ -1,8 +1,8 @@
 //! Key and certificate of a process, and the file that stores them.
 //!
-//! The key, the chain and the authority are in one file that is replaced atomically, so a crash
-//! cannot leave a key with another key's certificate. [`NodeIdentity::store`] writes a temporary
-//! file, syncs it, renames it and syncs the directory.
+//! The key, the chain and the CA certificate share one file that is replaced atomically, so a crash
+//! cannot leave a mismatched key and certificate. [`NodeIdentity::store`] writes a temporary file,
+//! syncs it, renames it and syncs the directory.
 
 use std::fmt;
 use std::fs::{self, DirBuilder, File, OpenOptions};
@@ -42,7 +42,7 @@ pub enum IdentityError {
     },
 }
 
-/// Result of signing: certificates in DER, with the holder's own first.
+/// A signed certificate chain in DER, leaf first.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Issued {
     #[n(0)]
@@ -161,7 +161,7 @@ impl NodeIdentity {
         Self::from_parts(key, chain, authority)
     }
 
-    /// Returns the key, the chain and the authority, in this order.
+    /// Returns the key, the chain and the CA certificate, in that order.
     fn to_pem(&self) -> Zeroizing<String> {
         let mut pem = Zeroizing::new(pem_section("PRIVATE KEY", self.key.secret_pkcs8_der()));
         for certificate in self.chain.iter().chain([&self.authority]) {

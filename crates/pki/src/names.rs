@@ -119,7 +119,7 @@ impl NodeId {
         })
     }
 
-    /// Returns the URI of the cluster itself, which its authority's certificate contains.
+    /// Returns the cluster's own URI, which appears in the CA certificate.
     pub(crate) fn cluster_uri(cluster: ClusterId) -> String {
         format!("{}{cluster}", Self::SCHEME)
     }

@@ -212,7 +212,7 @@ impl Tls {
     }
 }
 
-/// Connects to any server, for enrollment only.
+/// Connects without verifying the server's certificate. Use this only for enrollment.
 pub(crate) async fn connect_to_anyone<IO>(io: IO) -> Result<client::TlsStream<IO>, ConnectError>
 where
     IO: AsyncRead + AsyncWrite + Unpin,

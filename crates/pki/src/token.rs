@@ -7,9 +7,9 @@ use runtime::Entropy;
 use sha2::Sha256;
 use zeroize::{Zeroize, ZeroizeOnDrop, Zeroizing};
 
-/// Join token with 256 random bits. A process that enrolls sends a MAC with this key to a server
-/// that it cannot trust yet. That server could try to brute-force the key offline, so shorter
-/// tokens are rejected.
+/// Join token with 256 random bits. An enrolling process sends a MAC, keyed with the token, to a
+/// server that it cannot trust yet. That server could try to brute-force the token offline, so
+/// shorter tokens are rejected.
 #[derive(Clone, Zeroize, ZeroizeOnDrop)]
 pub struct JoinToken([u8; 32]);
 

@@ -22,8 +22,8 @@ use crate::{JoinToken, NodeIdentity, NodeName, PeerRole, Protocol, Tls};
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(8);
 /// Pause after all addresses have failed, because the SCMs may still be starting.
 const PAUSE: Duration = Duration::from_millis(500);
-/// Time after the start of an enrollment during which failures are logged only at debug level,
-/// because other processes of the cluster may still be starting.
+/// Initial grace period in which enrollment failures are logged only at debug level, because other
+/// processes of the cluster may still be starting.
 const QUIET: Duration = Duration::from_secs(20);
 
 #[derive(Debug, thiserror::Error)]
@@ -69,8 +69,8 @@ impl EnrollError {
             Self::Later { .. } | Self::Connect { .. } | Self::Io { .. } | Self::Impostor { .. } => {
                 true
             }
-            // These errors are final for one address, which may belong to another cluster. The
-            // other addresses are still tried once.
+            // Retrying the same address will not help. That address may belong to another cluster,
+            // so the other addresses are still tried once.
             Self::WrongToken { .. } | Self::Refused { .. } => false,
             Self::Key(_) | Self::NoAddress | Self::BadAnswer { .. } => false,
         }
