@@ -1,10 +1,10 @@
 //! Client side of one connection.
 //!
-//! One task reads and writes. Calls arrive through a bounded queue, and one write can contain
-//! several of them. When the connection ends, each caller learns whether its request may have been
-//! applied. Until the stream has accepted the last byte of a request, the peer cannot have read the
-//! request completely, so it was not applied. After that, it may have been applied, unless the peer
-//! sent a goodbye: a goodbye means that the peer has replied to every request that it started.
+//! A single task does all reading and writing. Calls arrive through a bounded queue and are batched
+//! into writes. When the connection ends, each caller learns whether its request may have been
+//! applied. A request that was not completely written to the stream was not applied. A completely
+//! written request may have been applied, unless the peer sent a goodbye frame, which means that
+//! the peer has replied to every request that it started.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -84,7 +84,7 @@ enum Stage {
     Queued,
     /// Being written. If the connection ends now, the peer has not received all of it.
     Begun,
-    /// The stream has accepted all of it.
+    /// Completely written to the stream.
     Handed,
 }
 
@@ -192,8 +192,8 @@ impl Connection {
             deadline: cx.deadline,
             body,
         };
-        // The queue has room for every call in flight. It can be full only until the writer removes
-        // abandoned calls.
+        // The queue has room for every call in flight, so it fills up only briefly, with abandoned
+        // calls that the writer has not removed yet.
         match timeout_at(deadline, self.queue.send(Queued { request, _share: share })).await {
             Ok(Ok(())) => {}
             Ok(Err(_)) => return Err(self.gone()),

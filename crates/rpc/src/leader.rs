@@ -1,9 +1,9 @@
-//! Calls to a replicated service, whichever member leads it.
+//! Routes calls to the current leader of a replicated service.
 //!
 //! All attempts of one call carry the same request id, and services apply a request id only once. A
 //! call with an unknown outcome can therefore be retried on another member. A call ends in one of
 //! these ways:
-//! - The service replied, and this is the result.
+//! - The service replied. Its reply is the result of the call.
 //! - The call was refused, so a retry would not help.
 //! - Every member in turn reported that the service is unavailable.
 //! - The deadline passed. The outcome is unknown if any attempt may have reached a service;
@@ -22,9 +22,9 @@ use types::Endpoint;
 use crate::pool::jittered;
 use crate::{CallContext, CallFault, Caller, Connect, MethodId, NotApplied, Reply};
 
-/// Timeout of the first attempt. It is longer than any healthy call takes, and short enough that a
-/// stopped leader costs users only one attempt. Later attempts of the same call get more time, so
-/// that slow operations also finish.
+/// Timeout of the first attempt. It is longer than any healthy call takes, but short enough to fail
+/// over quickly from an unresponsive leader. Later attempts of the same call get more time, so that
+/// slow operations can still finish.
 const FIRST_TRY: Duration = Duration::from_secs(2);
 
 /// A call with an unknown outcome is retried only within this time after it started. Services
@@ -36,9 +36,9 @@ pub const RETRY_WITHIN: Duration = Duration::from_secs(8);
 const PAUSE: Duration = Duration::from_millis(20);
 const MAX_PAUSE: Duration = Duration::from_millis(250);
 
-/// Time for which a call avoids a member that did not respond to an attempt. Followers keep naming
-/// a stopped leader until they have elected a new one. During this time, the call ignores their
-/// hints and asks the other members again.
+/// How long a call avoids a member that failed to respond. Followers keep redirecting to an
+/// unresponsive leader until they elect a new one, so during this time the call ignores such hints
+/// and retries the other members.
 const AVOIDED_FOR: Duration = Duration::from_secs(1);
 
 /// [`Caller`] for a replicated service. It follows a leader hint only if the hint names a

@@ -18,8 +18,8 @@ pub(crate) struct PeerTimeouts {
 pub(crate) struct Liveness {
     timeouts: PeerTimeouts,
     heard: Instant,
-    /// Last time at which our stream accepted bytes. While a ping waits behind a long frame, this
-    /// shows that the peer is still reading.
+    /// Time of the last successful write to the stream. While a ping is queued behind a long frame,
+    /// write progress shows that the peer is still reading.
     progress: Instant,
     ping: Ping,
 }
@@ -49,12 +49,12 @@ impl Liveness {
         self.ping = Ping::None;
     }
 
-    /// Records that our stream accepted bytes.
+    /// Records that bytes were written to the stream.
     pub(crate) fn wrote(&mut self, now: Instant) {
         self.progress = now;
     }
 
-    /// Records that our stream accepted the last byte of the ping.
+    /// Records that the ping has been written completely.
     pub(crate) fn ping_sent(&mut self, now: Instant) {
         if let Ping::Waiting { .. } = self.ping {
             self.ping = Ping::Sent { since: now };

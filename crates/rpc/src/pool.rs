@@ -24,8 +24,8 @@ use crate::{CallContext, CallFault, Caller, Connect, MethodId, NotApplied, Reply
 
 #[derive(Debug, Clone, Copy)]
 pub struct PoolOptions {
-    /// Timeout for connecting, from the first packet to the peer's hello frame. It includes the
-    /// hello frame because a stopped process accepts connections but sends nothing.
+    /// Timeout for connecting, from the first packet to the peer's hello frame. It covers the hello
+    /// frame because the kernel still accepts connections for a suspended process.
     pub connect_timeout: Duration,
     /// Maximum size of a received frame in bytes, capped at 64 MiB.
     pub max_frame: usize,
@@ -46,8 +46,8 @@ impl Default for PoolOptions {
             max_frame: HARD_CAP,
             in_flight: 1024,
             queued_bytes: 2 * HARD_CAP,
-            // `quiet` and `answer` add up to less than three seconds, so that callers abandon a
-            // stopped leader before their users give up.
+            // `quiet` and `answer` add up to less than three seconds, so that callers fail over
+            // from an unresponsive leader before their own clients time out.
             quiet: Duration::from_millis(700),
             answer: Duration::from_millis(1800),
         }

@@ -58,7 +58,7 @@ const BATCH: usize = 64;
 /// Timeout for the hello frame after the handshake, so that silent peers do not occupy connections
 /// for long.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(10);
-/// Timeout for the last bytes of a connection that is ending.
+/// Timeout for the final I/O on a closing connection.
 const GOODBYE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Services and limits of a listener.

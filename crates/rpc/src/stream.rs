@@ -1,4 +1,4 @@
-//! Frames over a byte stream. Many frames share a write, and reading uses bounded memory.
+//! Reads and writes frames on a byte stream. Writes are batched, and reads use bounded memory.
 
 use std::future::poll_fn;
 use std::io::{self, IoSlice};

@@ -355,7 +355,7 @@ mod tests {
         Frame::take(&mut BytesMut::from(bytes), HARD_CAP, now)
     }
 
-    /// A change to any of these bytes requires a new [`ProtocolVersion`].
+    /// Changing any of these bytes requires a new [`ProtocolVersion`].
     #[test]
     fn the_encoding_of_version_one_does_not_change() {
         let now = Instant::now();
