@@ -1,4 +1,4 @@
-//! Finds the file system of a path, and file systems that should be mounted, but are not.
+//! Finds the file system that holds a path, and detects missing mounts.
 //!
 //! If a file system is not mounted, its mount point looks like an empty directory. A process that
 //! used it would create a new, empty store and fill the parent file system.
