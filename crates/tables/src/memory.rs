@@ -91,7 +91,7 @@ mod tests {
                 seen.push(String::from_utf8_lossy(key).into_owned());
                 Ok(if key.starts_with(b"a/") { Visit::SeekTo(b"a0".to_vec()) } else { Visit::Next })
             })
-            .expect("memory does not fail");
+            .expect("in-memory I/O cannot fail");
         assert_eq!(seen, ["a/1", "b", "c"]);
         assert_eq!(tables.seeks(), 2);
     }
