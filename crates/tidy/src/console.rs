@@ -37,7 +37,11 @@ fn the_console_was_built_from_its_sources() {
     let mut files: Vec<(String, PathBuf)> = found
         .into_iter()
         .map(|path| {
-            let name = path.strip_prefix(&folder).expect("it is inside").display().to_string();
+            let name = path
+                .strip_prefix(&folder)
+                .expect("the path is in the folder")
+                .display()
+                .to_string();
             (name, path)
         })
         .collect();

@@ -33,7 +33,7 @@ fn the_diagram_of_the_router_has_its_layers_in_the_right_order() {
     let workspace = Workspace::read();
     let read = |path: &str| std::fs::read_to_string(workspace.root.join(path)).expect("reads");
     let (code, page) = (read("gateway/src/router.rs"), read("docs/router.md"));
-    let (_, built) = code.split_once("pub fn router").expect("it is built there");
+    let (_, built) = code.split_once("pub fn router").expect("router.rs defines it");
     let picture = page.split("```").nth(1).expect("a picture");
     assert!(layers(picture).len() > 5, "{picture}");
     assert_eq!(layers(picture), layers(built));

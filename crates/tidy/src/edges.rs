@@ -25,7 +25,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("om-api", &["types", "rpc", "bucket-config", "om-types"]),
     ("om-policy", &["types"]),
     ("om-core", &["types", "tables", "bucket-config", "om-types", "om-policy"]),
-    // Decides who may do what, from the rows of the core.
+    // Makes authorization decisions based on the core's tables.
     ("om-access", &["types", "tables", "bucket-config", "om-types", "om-policy", "om-core"]),
     (
         "om",

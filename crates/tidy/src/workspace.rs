@@ -104,7 +104,7 @@ fn collect_sources(folder: &Path, sources: &mut Vec<PathBuf>) {
         return;
     };
     for entry in entries {
-        let path = entry.expect("a folder lists").path();
+        let path = entry.expect("the directory is readable").path();
         if path.is_dir() {
             collect_sources(&path, sources);
         } else if path.extension().is_some_and(|extension| extension == "rs") {
