@@ -15,7 +15,7 @@ use crate::{BucketName, InvalidName, VolumeName};
 /// decoded.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BucketPath {
-    /// `None` means `s3v`, which is never stored by name.
+    /// `None` means `s3v`. That volume is never stored as `Some`.
     volume: Option<VolumeName>,
     name: BucketName,
 }

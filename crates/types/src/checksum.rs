@@ -158,8 +158,8 @@ impl fmt::Debug for Md5 {
     }
 }
 
-/// An entity tag: the MD5 of an object that was uploaded in one request, or the MD5 of the MD5s of
-/// its parts followed by their number.
+/// An entity tag. For a single-request upload, it is the MD5 of the object. For a multipart upload,
+/// it is the MD5 of the concatenated part MD5s, plus the number of parts.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Encode, Decode)]
 pub struct ETag {
     #[n(0)]

@@ -52,9 +52,9 @@ impl Retention {
             && !(self.mode == RetentionMode::Governance && bypass == Bypass::Governance)
     }
 
-    /// Returns whether `next` may replace this retention. A retention in the same mode that does
-    /// not end earlier is always allowed. Any other change is allowed only if this retention has
-    /// ended or the requester may bypass it.
+    /// Returns whether `next` may replace this retention. Keeping or extending the period in the
+    /// same mode is always allowed. Any other change is allowed only if this retention has expired
+    /// or the requester may bypass it.
     pub fn allows_change_to(
         &self,
         next: Option<Retention>,
