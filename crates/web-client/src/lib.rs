@@ -55,8 +55,8 @@ pub struct Limits {
 /// Limits for the idle connections that a client keeps for its next requests.
 #[derive(Debug, Clone, Copy)]
 struct IdleLimits {
-    /// Many servers close idle connections after a minute. A request that is sent at that moment
-    /// fails, so the client closes them earlier.
+    /// Idle timeout. Many servers close idle connections after a minute, and a request that races
+    /// with the close fails, so the client closes its connections sooner.
     timeout: Duration,
     per_server: usize,
 }
@@ -100,8 +100,7 @@ impl WebClient {
         let tls = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
         let tls = Arc::new(tls);
         let mut tcp = HttpConnector::new();
-        // Allow `https` addresses here, because the TLS connector on top of this one passes them
-        // on.
+        // Allow `https` URLs, because the TLS connector that wraps this one passes them through.
         tcp.enforce_http(false);
         // The head and the body of a request are separate writes. With Nagle's algorithm, the
         // second would wait until the server acknowledges the first.
@@ -147,8 +146,8 @@ impl WebClient {
         let (head, body) = self.http.request(request).await?.into_parts();
         let body = Limited::new(body, max_bytes).collect().await;
         let body = body.map_err(|_| WebError::Body(max_bytes))?;
-        // A task returns the connection to the pool. Let it run first, so that the caller's next
-        // request finds the connection there.
+        // Yield to the background task that returns the connection to the pool, so that the
+        // caller's next request can reuse it.
         tokio::task::yield_now().await;
         Ok(Response::from_parts(head, body.to_bytes()))
     }
