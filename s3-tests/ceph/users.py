@@ -49,8 +49,8 @@ def server_config(more="", lc_day=None, storage_classes=()):
     # The suite expects this interval between log objects, and Ceph's operation names in them.
     more = with_setting(more, "gateway", 'access_log_roll = "5s"')
     more = with_setting(more, "gateway", 'access_log_names = "rgw"')
-    # The suite sets policies on its users through IAM. These users are accounts in Trioxide, which
-    # accepts such calls for accounts only with this setting.
+    # The suite attaches policies to its users through IAM. Those users are accounts in Trioxide, so
+    # this setting is needed to treat them as IAM users.
     more = with_setting(more, "om", "accounts_as_users = true")
     if lc_day is not None:
         more = with_setting(more, "om", f'lifecycle_day = "{lc_day}s"')

@@ -86,13 +86,14 @@ public final class Driver {
       error.printStackTrace();
       return 1;
     } finally {
-      // The next command must connect and ask for the bucket again, as a new process does.
+      // Close the cached file systems, so that the next command reconnects and looks up the bucket,
+      // as a new process would.
       FileSystem.closeAll();
     }
   }
 
-  // The class path of a release has only some of these programs. Java therefore loads the class of a
-  // program only when it is used.
+  // Each release has only some of these programs on its class path, so their classes must be loaded
+  // lazily.
 
   private static final class Ozone {
     static int run(String[] words) {

@@ -25,7 +25,7 @@ def server(tmp_path_factory):
 
 @pytest.fixture(scope="session")
 def driver(tmp_path_factory):
-    """Returns a function that returns the driver with a given name, and starts it if necessary."""
+    """Factory that returns a driver by name, starting it on first use."""
     folder, drivers = tmp_path_factory.mktemp("java"), {}
 
     def get(name):
@@ -122,8 +122,8 @@ def clients(login):
 @pytest.fixture(params=WAYS, ids="-".join)
 def place(request, clients, buckets, tmp_path):
     release, scheme, layout = request.param
-    # With o3fs, release 2.2.0 refuses to move `/a/b` to the trash, because it mistakes `b` for the
-    # name of a bucket. The directories are therefore not in the root.
+    # With o3fs, release 2.2.0 refuses to move `/a/b` to the trash, because it mistakes `b` for a
+    # bucket name. To avoid this, test directories are not created directly under the root.
     place = Place(clients[release], scheme, buckets[layout], f"tests/{new_name('test')}", tmp_path)
     place.hdfs("-mkdir", "-p", place.url)
     return place

@@ -12,7 +12,7 @@ from jars import JAVA, class_path, compiled
 from ozone import properties
 
 EXCEPTIONS = tomllib.loads((pathlib.Path(__file__).parent / "exceptions.toml").read_text())
-# Number of tests in the release of Hadoop that `jars.toml` names.
+# Number of contract tests in the Hadoop release pinned in `jars.toml`.
 TESTS = 198
 
 

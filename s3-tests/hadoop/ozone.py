@@ -128,7 +128,9 @@ class Client:
         return done
 
     def run(self, program, *words, timeout=100, settings=None):
-        """Runs a command with additional settings, and returns it regardless of its exit code."""
+        """Runs a command with additional settings, and returns the result without checking the exit
+        code.
+        """
         settings = self.settings | (settings or {})
         options = [word for name, value in settings.items() for word in ("-D", f"{name}={value}")]
         driver = self.driver("sh" if program == "sh" else self.release)

@@ -1,4 +1,6 @@
-"""Writes a partitioned table to each address in the arguments, reads it back, and replaces a part."""
+"""Writes a partitioned table to each URL in the arguments, reads it back, and overwrites one
+partition.
+"""
 
 import sys
 

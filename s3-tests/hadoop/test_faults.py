@@ -1,4 +1,4 @@
-"""The data port refuses requests, and the clients send the bytes again in another block."""
+"""When the data port rejects a request, clients resend the data in a new block."""
 
 import collections
 import concurrent.futures
@@ -44,7 +44,7 @@ class Proxy(grpc.GenericRpcHandler):
 @pytest.fixture(scope="module")
 def refusing(tmp_path_factory):
     """A server, and the proxy through which clients reach its data port."""
-    # The proxy has the port of the server, but another address.
+    # The proxy listens on the same port as the server, but on a different address.
     server = OzoneServer(tmp_path_factory.mktemp("refusing"), ozone='data_host = "127.0.0.2"')
     server.start().wait_ready()
     proxy = Proxy(server.data_port)

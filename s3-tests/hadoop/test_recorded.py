@@ -51,7 +51,7 @@ def facts(text):
 
 
 class Written(OpenFile):
-    """The file that a response has opened, with its content."""
+    """A file that a recorded request opened. The constructor writes `size` bytes to it."""
 
     def __init__(self, address, response, size):
         values = {path.partition("Response.")[2]: value for path, value in fields(response)}

@@ -14,8 +14,9 @@ _numbers = itertools.count(1)
 
 
 def _hierarchies():
-    """Yields the directory of our own cgroup in each hierarchy that can limit memory, and the name
-    of the file with the limit."""
+    """Yields this process's cgroup directory and the name of its limit file, for each hierarchy
+    that can limit memory.
+    """
     mounts = [line.split() for line in pathlib.Path("/proc/self/mounts").read_text().splitlines()]
     for line in pathlib.Path("/proc/self/cgroup").read_text().splitlines():
         _, controllers, group = line.split(":", 2)

@@ -41,10 +41,10 @@ class VirtualDisk:
             os.close(folder)
 
     def restore(self):
-        """Mounts the disk again, after the processes that used it have ended.
+        """Remounts the disk after the processes that used it have exited.
 
-        Other tests create mount namespaces, which contain copies of all mounts. While such a copy
-        exists, the kernel would mount the file system that was shut down.
+        Other tests create mount namespaces, which inherit copies of all mounts. As long as such a
+        copy exists, mounting again would reuse the file system instance that was shut down.
         """
         deadline = time.monotonic() + 120
         while True:

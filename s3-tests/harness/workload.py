@@ -97,7 +97,7 @@ class Worker(threading.Thread):
         large = self.rng.random() < self.load.multipart
         new = (self.generation, 2 * PART + 99 if large else self.rng.choice(self.load.sizes))
         value = self.values.setdefault(key, Value())
-        # Record the value as open before sending it: from now on a reader may see it.
+        # Record the value as pending before sending it, because a reader may see it from now on.
         value.open.add(new)
         body = body_of(key, *new)
         if large:

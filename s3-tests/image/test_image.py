@@ -134,6 +134,6 @@ def test_the_console_is_published_and_answers_only_signed_requests(compose):
     wait_for(compose.endpoint)
     status, page = http_get(compose.console + "/_console/")
     assert status == 200 and b"Trioxide" in page
-    # Some port forwarders connect from inside the container, so requests seem to be local.
+    # Some port forwarders connect from inside the container, so requests appear to be local.
     for path in ("/photos", "/_console/api/metrics", "/_console/api/secret", "/_console/api/admin/v1/status"):
         assert http_get(compose.console + path)[0] == 403, path

@@ -1,5 +1,6 @@
-"""Fixtures for the package tests: the packages, a copy of this machine to install them in, and free
-ports."""
+"""Fixtures for the package tests: the packages, a disposable overlay of the root file system to
+install them in, and free ports.
+"""
 
 import os
 import pathlib
@@ -11,8 +12,8 @@ import pytest
 
 from harness.server import ROOT, binary, free_port
 
-# Runs a script in a copy of this machine's root file system. Changes are kept
-# only in memory, and all processes that the script started are killed when it exits.
+# Runs a script in an overlay of this machine's root file system. Changes are kept only in memory,
+# and all processes that the script started are killed when it exits.
 OVERLAY = """
 set -eu
 mount -t tmpfs tmpfs "$FOLDER"
@@ -53,7 +54,9 @@ def find(packages):
 
 @pytest.fixture
 def run_in_copy(tmp_path):
-    """Runs a shell script as root in a copy of this machine, and returns its output."""
+    """Runs a shell script as root in a disposable overlay of the root file system, and returns its
+    output.
+    """
     if not (shutil.which("dpkg") and shutil.which("adduser") and shutil.which("deb-systemd-helper")):
         pytest.skip("this machine does not have Debian's package tools")
     unshare = ["unshare", "--mount", "--pid", "--fork", "--kill-child"]

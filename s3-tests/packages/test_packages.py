@@ -17,7 +17,7 @@ README = ROOT / "deploy/release/python/README.md"
 # Starts the command of the installed service as the service's user, because systemd does not run in
 # the test environment.
 INSTALLED = r"""
-# Triggers would index all man pages of the machine.
+# Skip triggers, which would reindex all man pages on the machine.
 dpkg --install --no-triggers {package}
 test "$(stat -c '%a %U:%G' /etc/trioxide)" = '750 root:trioxide'
 log=$(mktemp)

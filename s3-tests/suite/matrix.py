@@ -51,7 +51,7 @@ def expected(row, identity, good):
         return row.but[identity]
     if identity == "anonymous":
         return DENIED
-    # Everyone with a valid signature learns that an operation is not implemented.
+    # Any requester with a valid signature gets NotImplemented.
     if identity in ("owner", "root") or row.owner.startswith("501"):
         return row.owner
     return DENIED

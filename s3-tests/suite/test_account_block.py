@@ -78,8 +78,10 @@ def test_the_block_can_be_set_read_and_deleted(control, alice):
 
 @pytest.mark.parametrize("host", ["localhost", DOMAIN])
 def test_the_account_number_in_the_host_is_not_a_bucket(server, alice, host):
-    """The client puts the account's number in front of the endpoint's host name. The server must
-    not mistake it for a bucket, even on the domain of its virtual-hosted buckets."""
+    """The client prepends the account number to the endpoint's host name. The server must not
+    mistake the number for a bucket name, even on a domain that is configured for virtual-hosted
+    buckets.
+    """
     control = boto(of_port(server, host), keys_of(ALICE), service="s3control")
     block(control, alice, IgnorePublicAcls=True)
     assert control.get_public_access_block(AccountId=alice)["PublicAccessBlockConfiguration"]["IgnorePublicAcls"]

@@ -55,9 +55,9 @@ def healthy(new_server):
 
 
 def wait_leading(server):
-    """Waits until the server reports that it leads its groups.
+    """Waits until the server's metrics show it as the leader of its Raft groups.
 
-    It updates these metrics every two seconds, so they can be outdated shortly after a start.
+    These metrics are updated every two seconds, so they can be stale right after startup.
     """
     def is_leading():
         flags = [value for name, value in alerts.scrape(server.admin).items() if name.startswith("raft_is_leader")]

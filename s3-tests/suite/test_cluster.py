@@ -1,4 +1,4 @@
-"""A cluster forms without manual steps, refuses strangers, and survives the loss of any process.
+"""A cluster forms without manual steps, rejects non-members, and survives the loss of any process.
 """
 
 import json
@@ -384,7 +384,9 @@ def test_revoked_access_fails_after_the_leader_was_killed(cluster, revoke):
 
 @pytest.mark.parametrize("revoke", [disable_key, end_role], ids=lambda revoke: revoke.__name__)
 def test_a_leader_that_was_paused_during_the_revocation_grants_no_access(cluster, revoke):
-    """The paused leader still believes that it leads, but its decisions must have no effect."""
+    """A leader that was paused still believes that it is the leader, but its decisions must have no
+    effect.
+    """
     identities = Identities(cluster, patience=10)
     identities.use()
     leader = cluster.wait_leader("om")

@@ -42,8 +42,8 @@ def send(server, request):
 def statement(action, resource, patterns, **more):
     """Returns a policy that allows the user agent "honest".
 
-    Before this name, the policy lists many expensive patterns, which the server compares with the
-    user agent first.
+    The policy lists many expensive patterns first, so the server must evaluate all of them before
+    it finds the match.
     """
     condition = {"StringLike": {"aws:UserAgent": [VARIABLES] * patterns + ["honest"]}}
     document = {"Effect": "Allow", "Action": action, "Resource": resource, "Condition": condition} | more

@@ -115,7 +115,8 @@ def test_a_start_applies_the_file_and_changes_nothing_else(new_server):
     with refused("InvalidAccessKeyId", 403):
         boto(server.endpoint, CAROL).list_buckets()
 
-    # An empty file deletes nothing. A revoked key does not return when a later file names it again.
+    # An empty file deletes nothing. A revoked key stays revoked, even if a later file declares it
+    # again.
     iam.delete_access_key(UserName="carol", AccessKeyId="CAROLACCESSKEY000002")
     restart(server, "")
     assert {user["UserName"] for user in iam.list_users()["Users"]} == {"carol", "dora"}
@@ -176,7 +177,7 @@ def test_changes_by_an_account_cannot_prevent_the_start(new_server):
     assert [policy["PolicyName"] for policy in attached] == ["AmazonS3ReadOnlyAccess"]
     boto(server.endpoint, keys_of(ALICE)).head_bucket(Bucket="made-besides")
 
-    # Once the obstacles are removed, the remaining items are created without a restart. Items that
+    # Once quota is available again, the remaining items are created without a restart. Items that
     # were created earlier and have since been deleted are not restored.
     iam.detach_user_policy(UserName="dora", PolicyArn=attached[0]["PolicyArn"])
     iam.detach_group_policy(GroupName="staff", PolicyArn=full)

@@ -229,7 +229,7 @@ def test_an_administrator_can_request_a_token_for_another_account(new_server):
     theirs.create_bucket(Bucket="of-another")
     with refused("AccessDenied", 403):
         token.s3.list_objects_v2(Bucket="of-another")
-    # Revoking the administrator's key ends the token. Revoking the account's key does not.
+    # Revoking the administrator's key invalidates the token. Revoking the account's key does not.
     server.admin_command("secret", "revoke", ALICE.id)
     token.s3.list_objects_v2(Bucket="by-a-job")
     server.admin_command("secret", "revoke", chief.id)

@@ -30,7 +30,7 @@ def test_slow_uploads_of_one_account_leave_room_for_others(server, s3, bucket, b
     for size in (1, 1000, 8 << 20):
         s3.put_object(Bucket=bucket, Key=f"k{size}", Body=b"v" * size)
     assert time.monotonic() - begin < 30, "uploads had to wait for another account's uploads"
-    # An honest client with a slow connection can finish its upload at the same time.
+    # Meanwhile, a legitimate client on a slow connection can still finish its upload.
     with slow_upload(server, ALICE, bucket, 10_001) as honest:
         for _ in range(10):
             honest.send(b"x" * 1000)

@@ -111,7 +111,7 @@ def test_every_process_with_a_log_exits_at_once_after_a_failed_sync(tmp_path):
 
 
 def test_a_server_that_lost_the_last_records_of_its_log_does_not_start(new_server):
-    """Only a repair that an operator requests may drop acknowledged writes."""
+    """Acknowledged writes may be dropped only when an operator explicitly runs a repair."""
     server = new_server()
     server.start().wait_ready()
     s3 = boto(server.endpoint, keys_of(ALICE))

@@ -26,7 +26,7 @@ PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
 SERVER = "http://127.0.0.1:9878"
 REQUEST_ID = "3F0C2A6E9D1B4C57"
 
-# Shell functions that replace commands which would change the machine, and check their arguments.
+# Stubs for commands that would modify the machine. They check their arguments.
 SHELL = """
 make() { command make -C "$REPOSITORY" -n "$@" > /dev/null; }
 sudo() {

@@ -18,7 +18,7 @@ KEYS = sorted(["a", "a/", "a/b", "a/b/c", "a/b/d", "a//x", "ab", "b/1", "b/2", "
 
 @pytest.fixture(scope="module")
 def shelf(s3):
-    """A bucket that all tests share and only read."""
+    """A read-only bucket that all tests share."""
     name = new_name("shelf")
     s3.create_bucket(Bucket=name)
     for key in KEYS:

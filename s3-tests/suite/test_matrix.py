@@ -134,7 +134,7 @@ def credentials(identities, cell):
 
 
 def signed(server, identities, request, cell):
-    """Signs the request as this cell requires."""
+    """Signs the request as specified by this cell of the matrix."""
     endpoint = server.endpoint
     request.set("Host", endpoint.removeprefix("http://"))
     if cell.kind == "none":

@@ -259,8 +259,8 @@ def test_a_restart_loses_no_event_and_repeats_few(new_server, tmp_path, orderly)
     server.start().wait_ready()
     receiver.await_seen(expected, timeout=60)
     wait_until(lambda: state(server, "audit")["waiting"] == 0, 20, "no event is waiting")
-    # Up to eight events are in flight when the server stops, and these are sent again. After a
-    # crash, up to 32 more are sent again: those of the last second.
+    # Up to eight events are in flight when the server stops, and these are redelivered. After a
+    # crash, up to 32 more events from the last second are redelivered too.
     most = 8 if orderly else 8 * 5
     assert len(receiver.seen()) - len(expected) <= most
     receiver.stop()

@@ -1,5 +1,6 @@
-"""Requester pays: all users except the owner must declare that they pay, and the response confirms
-the charge."""
+"""Requester Pays: everyone except the owner must agree to pay, and the response confirms the
+charge.
+"""
 
 import json
 import urllib.error

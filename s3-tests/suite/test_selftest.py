@@ -1,4 +1,6 @@
-"""`trioxide selftest` finds machines that lose stored objects, and leaves the user's files alone."""
+"""`trioxide selftest` detects machines that would lose stored objects, and leaves the user's files
+alone.
+"""
 
 import errno
 import json
@@ -14,7 +16,7 @@ from harness.faults import Faults
 from harness.server import binary, wait_until
 
 MIB = 1 << 20
-# Runs a command as if the machine had restarted: the kernel then has another boot id.
+# Runs a command with a different kernel boot id, as if the machine had rebooted.
 RESTARTED = ["unshare", "--mount", "sh", "-ec", 'mount --bind "$0" /proc/sys/kernel/random/boot_id; exec "$@"']
 
 
@@ -136,7 +138,7 @@ def test_a_power_cut_shows_whether_the_disk_keeps_synced_data(disk, tmp_path, ke
     boot.write_text("00000000-0000-4000-8000-000000000001\n")
     restarted = [*RESTARTED, boot]
     if keeps_synced_data:
-        # Without the number, the records are kept for another run.
+        # Without `--last-seen`, the records are kept for another run.
         code, verdict, found = selftest(disk.folder, prefix=restarted)
         assert (code, verdict) == (0, "unproven") and "--last-seen" in found["power failure"]["advice"], found
     code, verdict, found = selftest(disk.folder, "--last-seen", str(recording.last_seen()), prefix=restarted)

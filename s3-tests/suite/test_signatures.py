@@ -192,8 +192,9 @@ def test_a_session_token_with_a_permanent_key_is_refused(server, signer, bucket,
 @pytest.mark.parametrize("how", ["made-up-header", "query", "anonymous"])
 @pytest.mark.parametrize("part", [False, True])
 def test_cve_2026_40344_a_streaming_body_does_not_bypass_the_signature(server, signer, s3, bucket, mode, how, part):
-    """Also CVE-2026-41145 and CVE-2025-31489: some handlers did not verify signatures in one
-    payload mode."""
+    """Also covers CVE-2026-41145 and CVE-2025-31489, where handlers skipped signature verification
+    in one payload mode.
+    """
     query = ""
     if part:
         query = f"partNumber=1&uploadId={s3.create_multipart_upload(Bucket=bucket, Key='k')['UploadId']}"

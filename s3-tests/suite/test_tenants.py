@@ -187,7 +187,7 @@ def test_a_form_is_valid_only_for_the_bucket_of_its_signer(tenants, clients, dat
     assert (answer.status, answer.header("access-control-allow-origin")) == (204, "*")
     assert body_of(clients[RED], data, "posted") == b"by a form"
     assert post(f"red:{data}").status == 204
-    # Red may write to Blue's bucket, but signed this form for its own.
+    # Red may write to Blue's bucket, but this form was signed for Red's own bucket.
     for elsewhere in (f"blue:{data}", f":{data}"):
         assert (post(elsewhere).status, post(elsewhere).code) == (403, "AccessDenied")
     for user in (ALICE, BLUE):
