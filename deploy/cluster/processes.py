@@ -188,7 +188,7 @@ class Process:
                 raise NotReady(f"{self.name} is not ready after {timeout} s ({self.ready_url}); "
                                f"last lines of {self.log}:\n{self.log_tail()}")
             time.sleep(0.05)
-        # Another server may have answered, because this one could not get its port.
+        # If this process exited because its port was taken, the response came from another server.
         if not self.alive():
             raise NotReady(f"{self.name} exited, but another process uses its port; last lines of {self.log}:\n{self.log_tail()}")
         return self

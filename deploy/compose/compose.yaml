@@ -16,7 +16,7 @@ services:
       # Address of S3 in links that you share from the console. By default, it is the console's host
       # with port 9878.
       - TRIOXIDE_CONSOLE_S3_URL
-    # Other machines can connect if you remove the addresses.
+    # Remove the `127.0.0.1:` prefixes to accept connections from other machines.
     ports:
       # S3
       - "127.0.0.1:${TRIOXIDE_S3_PORT:-9878}:9878"

@@ -7,7 +7,7 @@
 services:
   prometheus:
     image: docker.io/prom/prometheus
-    # The token is in a file, because Prometheus does not read variables.
+    # Write the token to a file, because Prometheus does not read it from the environment.
     entrypoint: ["/bin/sh", "-c"]
     command:
       - |

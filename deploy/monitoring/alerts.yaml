@@ -3,7 +3,7 @@
 # The rules expect that Prometheus scrapes all processes of a cluster as the job `trioxide`; see
 # prometheus.yaml. If you scrape several clusters, give each its own `namespace` label.
 #
-# A former leader keeps its last values, so rules about the whole cluster use only the leader's.
+# A former leader keeps exporting stale values, so cluster-wide rules query only the current leader.
 groups:
   - name: "trioxide: processes and groups"
     rules:

@@ -63,7 +63,7 @@ trioxide ({version}) stable; urgency=medium
 
 def package(program, release):
     """Returns the name and the content of the package."""
-    # In Debian's order, a release candidate `0.2.0~rc.1` is older than `0.2.0`.
+    # Debian sorts `~` first, so the release candidate `0.2.0~rc.1` precedes `0.2.0`.
     version = release.version.replace("-", "~")
     facts = {
         "version": version, "architecture": program.debian_architecture, "maintainer": MAINTAINER, "homepage": HOMEPAGE,

@@ -6,7 +6,7 @@ mode: cluster
 
 image:
   repository: trioxide
-  # Default: the version of the chart's application.
+  # Defaults to the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
@@ -15,9 +15,9 @@ imagePullSecrets: []
 auth:
   accessKey: admin
   secretKey: ""
-  # A Secret of your own with the keys `access-key`, `secret-key`, `join-token` (created by
-  # `trioxide token`) and `metrics-token`. Use it if your tool renders charts without access to the
-  # cluster, as Argo CD does: it would generate new secrets each time.
+  # Name of an existing Secret with the keys `access-key`, `secret-key`, `join-token` (created by
+  # `trioxide token`) and `metrics-token`. Set this if your tool renders charts without cluster
+  # access, as Argo CD does. Otherwise, every render would generate new secrets.
   existingSecret: ""
 
 # Buckets to create. `access: public-read` lets everyone list and read a bucket.
@@ -58,19 +58,20 @@ config: ""
 #   [gateway]
 #   domains = ["s3.example.com"]
 
-# TLS for S3. Connections between the pods always use mutual TLS with their own authority.
+# TLS for S3. Connections between the pods always use mutual TLS with the cluster's internal CA.
 tls:
   enabled: false
   # Name of a Secret of type kubernetes.io/tls. If it is empty, cert-manager or the chart
   # creates the certificate.
   secretName: ""
-  # Names in the certificate. The chart adds those of the service, cert-manager does not.
+  # DNS names in the certificate. The chart adds the Service's names to a certificate that it
+  # creates itself. With cert-manager, the Service's names are used only if this list is empty.
   dnsNames: []
   certManager:
     enabled: false
     issuerRef: {name: "", kind: Issuer}
-  # Without cert-manager, the chart creates an authority and a certificate for this many days.
-  # Clients find the authority in the Secret, as `ca.crt`.
+  # Without cert-manager, the chart creates a CA and a certificate that are valid for this many
+  # days. The CA certificate is in the Secret, as `ca.crt`.
   days: 3650
 
 service:
@@ -113,8 +114,8 @@ datanode:
   replicas: 3
   storage: 500Gi
   storageClassName: ""
-  # Zones of the Kubernetes nodes. With three zones, each has a copy of every object. After an
-  # upgrade, restart the datanodes zone by zone; see docs/kubernetes.md.
+  # Availability zones of the Kubernetes nodes. With three zones, each zone holds a copy of every
+  # object. After an upgrade, restart the datanodes zone by zone; see docs/kubernetes.md.
   zones: []
   resources:
     requests: {cpu: 500m, memory: 2Gi}

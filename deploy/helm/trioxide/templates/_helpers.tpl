@@ -85,7 +85,7 @@ metadata:
 spec:
   serviceAccountName: {{ $name }}
   automountServiceAccountToken: false
-  # Services of the namespace would otherwise set environment variables in the pods.
+  # Otherwise, Kubernetes would inject environment variables for every Service in the namespace.
   enableServiceLinks: false
   terminationGracePeriodSeconds: 60
   securityContext:

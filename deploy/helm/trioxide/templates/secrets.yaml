@@ -17,7 +17,7 @@ metadata:
     # Encrypted objects cannot be read without the join token.
     helm.sh/resource-policy: keep
 type: Opaque
-# Protects the join token from tools that render the chart without access to the cluster.
+# Keeps the join token from being overwritten by tools that render the chart without cluster access.
 immutable: true
 data:
   {{- range $key, $value := $text }}
@@ -36,7 +36,7 @@ metadata:
     {{- include "trioxide.labels" . | nindent 4 }}
 spec:
   secretName: {{ include "trioxide.tlsSecret" . }}
-  # Public authorities refuse names that exist only in the cluster.
+  # Public CAs do not issue certificates for cluster-internal names.
   dnsNames: {{ default (include "trioxide.serviceNames" . | fromJsonArray) .Values.tls.dnsNames | toJson }}
   issuerRef: {{ toYaml .Values.tls.certManager.issuerRef | nindent 4 }}
 {{- else }}

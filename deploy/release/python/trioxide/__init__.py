@@ -123,7 +123,7 @@ class Server:
             import boto3
         except ImportError as error:
             raise ImportError("clients need boto3: pip install boto3") from error
-        # `boto3.setup_default_session` does not affect a separate session.
+        # Use a separate session, so that the caller's `boto3.setup_default_session` has no effect.
         return boto3.session.Session().client(service, **{
             "endpoint_url": self.endpoint, "region_name": self.region,
             "aws_access_key_id": self.access_key, "aws_secret_access_key": self.secret_key, **options})
