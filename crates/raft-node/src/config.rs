@@ -14,18 +14,18 @@ use crate::{OpenError, WalOptions};
 pub struct Timings {
     pub heartbeat: Duration,
     /// Minimum and maximum of the election timeout. A member that misses three heartbeats asks its
-    /// leader whether it still leads. If no response arrives within half of the minimum, the member
-    /// starts an election, and retries with backoff until there is a leader. A leader that has not
-    /// heard from a majority for the maximum timeout stops accepting writes.
+    /// leader whether it is still the leader. If no response arrives within half of the minimum,
+    /// the member starts an election, and retries with backoff until there is a leader. A leader
+    /// that has not heard from a majority for the maximum timeout stops accepting writes.
     pub election: std::ops::Range<Duration>,
 }
 
 impl Timings {
     /// Duration of the read lease, which the leader renews whenever a majority responds to it.
     /// During the lease, no other member can become the leader: running members do not vote for
-    /// another one until some time after the lease has ended, and a restarted member does not vote
-    /// until the minimum election timeout has passed. The margin allows for clock drift. Used only
-    /// if [`HostConfig::lease_reads`] is set.
+    /// another candidate until some time after the lease has ended, and a restarted member does not
+    /// vote until the minimum election timeout has passed. The margin allows for clock drift. Used
+    /// only if [`HostConfig::lease_reads`] is set.
     pub(crate) fn read_lease(&self) -> Duration {
         self.election.start * 2 / 3
     }
@@ -123,22 +123,22 @@ impl HostConfig {
             // Without a pre-vote, a member that cannot win an election could still depose the
             // leader, because it raises the term.
             enable_pre_vote: Some(true),
-            // A restarted leader must be elected again. If it continued in its old term, its reads
-            // would reflect only entries up to the last saved commit index, and miss later writes
-            // that it had already acknowledged.
+            // A restarted leader must be elected again. If it resumed its old term, it would serve
+            // reads as of the last saved commit index, which may not include all the writes that it
+            // had acknowledged.
             enable_leader_restore: Some(false),
             // Disabled. This option helps if followers receive the leader's messages but cannot
             // respond. It is not needed here, because connections work in both directions or not at
             // all.
             quorum_loss_probe_interval: None,
-            // A leader that has been removed from the group continues to lead for 150 ms, so that
+            // A leader that has been removed from the group remains the leader for 150 ms, so that
             // the other members learn about its removal. Then it transfers leadership.
             removed_leader_step_down: StepDownPolicy::After(150),
             reset_backoff_on_transfer_leader: Some(true),
-            // If a follower's disk has lost synced entries, the leader sends them again instead of
-            // refusing the follower forever. The follower does not vote until it has them again;
-            // see `LeaderContact::missing`. A member that lost its whole log is not affected,
-            // because it cannot start under its old id.
+            // If a follower's disk loses synced entries, the leader resends them instead of
+            // rejecting the follower forever. The follower does not vote until the entries are
+            // restored; see `LeaderContact::missing`. This does not apply to a member that lost its
+            // whole log, because such a member cannot start under its old id.
             allow_log_reversion: Some(true),
             // openraft never takes snapshots or purges the log on its own. `group/compaction.rs`
             // does both, and purges only entries that the state machine has stored.

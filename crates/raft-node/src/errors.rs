@@ -40,7 +40,7 @@ impl OpenError {
     }
 }
 
-/// Reason why a proposal has no result.
+/// Reason why a proposal failed or its outcome is unknown.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     /// Not applied. Contains the leader, if known.

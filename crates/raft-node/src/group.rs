@@ -61,8 +61,8 @@ struct Inner {
     network: Network,
     contact: Arc<LeaderContact>,
     config: HostConfig,
-    /// Reads that wait for the next round of [`reads`]. The channel is unbounded, because the
-    /// number of calls in flight is limited.
+    /// Reads waiting for the next round of [`reads`]. The channel can be unbounded, because the
+    /// number of calls in flight is limited elsewhere.
     readers: mpsc::UnboundedSender<Reader>,
     leadership: watch::Receiver<Leadership>,
     /// Index of the last entry that a flush has made durable.
@@ -169,8 +169,8 @@ impl Group {
         MemberId(self.0.me)
     }
 
-    /// Creates a new group with these members. Must be called exactly once, on exactly one of them,
-    /// while all are empty.
+    /// Creates a new group with these members. Must be called exactly once, on exactly one member,
+    /// before any member has state.
     pub async fn bootstrap(
         &self,
         members: BTreeMap<MemberId, Endpoint>,
@@ -234,9 +234,9 @@ impl Group {
 
     /// Appends a command to the log without waiting for it to be committed. Later proposals by this
     /// member follow it in the log. If this member loses leadership before the command is
-    /// committed, the command can be lost. If this member then becomes the leader again, its later
-    /// commands are applied without the lost one. If a command depends on earlier ones, its `apply`
-    /// must therefore check that they have been applied.
+    /// committed, the command can be lost. Commands that this member proposes after regaining
+    /// leadership are still applied. If a command depends on earlier ones, its `apply` must
+    /// therefore check that they have been applied.
     pub fn propose_unawaited(&self, command: Vec<u8>) -> Result<(), ProposeError> {
         let payload = self.payload(None, command)?;
         let leader =
@@ -244,8 +244,8 @@ impl Group {
                 ProposeError::NotLeader(forward.leader_node.map(|node| node.0))
             })?;
         // Raft silently drops the command during a leadership transfer, and when the leader has not
-        // heard from a majority for some time. Return an error in both cases. The time limit is
-        // shorter here than in Raft, because some time passes before Raft handles the command.
+        // heard from a majority for some time. Return an error in both cases. This check uses a
+        // shorter timeout than Raft does, to allow for the delay before Raft handles the command.
         let leader = leader.leader_id();
         let vote = StoredVote { term: leader.term, leader: leader.node_id, committed: true };
         let max = self.0.config.timings.election.start;
@@ -357,8 +357,8 @@ impl Group {
         }
     }
 
-    /// Returns the latest time at which a majority of the members is known to have followed the
-    /// leader elected by `vote`.
+    /// Returns the most recent time at which a majority is known to have recognized the leader
+    /// elected by `vote`.
     fn followed_since(&self, vote: StoredVote) -> Option<Instant> {
         let metrics = self.0.raft.server_metrics();
         let metrics = metrics.borrow_watched();

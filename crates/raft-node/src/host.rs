@@ -106,7 +106,8 @@ impl RaftHost {
         let head = host.wal.head(group);
         let (vote, missing) = head.map_or((None, None), |head| (head.vote, head.missing));
         // `missing` is the last of the lost log entries. If the log contains it again, the leader
-        // has already resent the lost entries, but this process exited before it recorded that.
+        // has already resent the lost entries, but this process exited before it could clear
+        // `missing`.
         let missing = missing.filter(|missing| host.wal.extent(group).last < Some(*missing));
         let promised = vote.is_some_and(|vote| vote.term > 0 && vote.leader != me.0);
         let silence = if promised { host.config.timings.election.start } else { Duration::ZERO };

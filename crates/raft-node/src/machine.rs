@@ -23,8 +23,9 @@ pub struct Command<'a> {
     pub bytes: &'a [u8],
 }
 
-/// Replicated state. The methods block and run on blocking threads. `apply` is called in log order
-/// by one caller at a time; `flush` and `snapshot` may run at the same time as `apply`.
+/// Replicated state. The methods may block, so they run on the blocking thread pool. `apply` is
+/// called in log order by one caller at a time; `flush` and `snapshot` may run at the same time as
+/// `apply`.
 ///
 /// A fault from any method stops the group and ends the process.
 pub trait StateMachine: Send + Sync + 'static {

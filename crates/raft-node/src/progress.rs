@@ -11,7 +11,7 @@ use types::{Endpoint, LogIndex};
 pub struct LogPosition {
     #[n(0)]
     pub(crate) term: u64,
-    /// Member that led in this term.
+    /// Leader of this term.
     #[n(1)]
     pub(crate) leader: u64,
     #[n(2)]

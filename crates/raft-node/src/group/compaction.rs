@@ -11,11 +11,11 @@ use super::Group;
 use super::checks::check_rows;
 use crate::ProposeError;
 
-/// Log limits for a single-member group. They are lower than for other groups, because no other
-/// member needs the log, and all of it is read at startup. Even lower limits would save little
-/// space, and would cause a purge every second under load. Some entries are always kept, because
-/// the state at startup can be slightly older than the last flush, for example after a datanode has
-/// rebuilt its index. Those entries are then applied again.
+/// Log limits for a single-member group. They are lower than for other groups, because no follower
+/// needs the log and the whole log is read at startup. Lowering them further would save little
+/// space and cause a purge every second under load. A few entries are always kept for replay,
+/// because the state at startup can be slightly older than the last flush, for example after a
+/// datanode rebuilds its index.
 const ALONE: Limits = Limits { entries: 10_000, bytes: 16 << 20, keep: 100 };
 
 /// Limits of the log; see [`CompactionPolicy`](crate::CompactionPolicy).
@@ -131,8 +131,8 @@ impl Group {
                 }
             }
         };
-        // If the snapshot marker does not arrive in time, Raft has ignored the request because
-        // another one was in progress. The next call requests it again.
+        // If the snapshot marker does not appear in time, Raft ignored the request because another
+        // snapshot was in progress. The next call retries.
         if tokio::time::timeout(Duration::from_secs(30), marked).await.is_err() {
             return Err(ProposeError::Busy);
         }

@@ -82,7 +82,7 @@ impl Group {
         self.retry_until(deadline, || self.0.raft.change_membership(change(), true)).await.map(drop)
     }
 
-    /// Removes a member from the group. A leader that is removed continues to lead for a moment and
+    /// Removes a member from the group. A leader that is removed remains the leader briefly and
     /// then transfers leadership.
     pub async fn remove(&self, member: MemberId, deadline: Instant) -> Result<(), MembershipError> {
         let status = self.status();
@@ -103,7 +103,7 @@ impl Group {
             .map(drop)
     }
 
-    /// Transfers leadership to a voter and waits until that voter leads.
+    /// Transfers leadership to a voter and waits until that voter is the leader.
     pub async fn transfer_leadership(
         &self,
         to: MemberId,
@@ -142,9 +142,8 @@ impl Group {
         }
     }
 
-    /// Returns the voter that can take over soonest: among those that respond, the one with the
-    /// most complete log. Returns `None` if this member does not lead, or if no other voter
-    /// responds.
+    /// Returns the best candidate for a leadership transfer: the responsive voter with the most
+    /// complete log. Returns `None` if this member is not the leader or no other voter responds.
     pub fn successor(&self) -> Option<MemberId> {
         let status = self.status();
         if status.leader != Some(status.me) {
@@ -159,9 +158,9 @@ impl Group {
         ready.max_by_key(|member| member.matched).map(|member| member.id)
     }
 
-    /// If this member leads and another one can take over, transfers leadership and returns the new
-    /// leader. A member does this before it stops, so that the group does not have to wait for an
-    /// election timeout.
+    /// If this member is the leader and another member can take over, transfers leadership and
+    /// returns the new leader. A member does this before it stops, so that the group does not have
+    /// to wait for an election timeout.
     pub async fn hand_over(&self, deadline: Instant) -> Result<Option<MemberId>, MembershipError> {
         let Some(to) = self.successor() else { return Ok(None) };
         self.transfer_leadership(to, deadline).await.map(|()| Some(to))

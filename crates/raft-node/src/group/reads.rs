@@ -17,7 +17,7 @@ use super::Group;
 use crate::raft::TypeConfig;
 use crate::wal::StoredVote;
 
-/// Read that waits until it may access the state machine.
+/// Read that is waiting for permission to access the state machine.
 pub(super) type Reader = oneshot::Sender<Result<(), ReadRefused>>;
 
 #[derive(Debug, Clone)]
@@ -46,7 +46,7 @@ pub(super) async fn serve(group: Group, mut queue: mpsc::UnboundedReceiver<Reade
 impl Group {
     async fn confirm_reads(&self) -> Result<(), ReadRefused> {
         let timings = &self.0.config.timings;
-        // The Raft core refuses the read while this member does not lead or is transferring
+        // The Raft core refuses the read while this member is not the leader or is transferring
         // leadership. The core's own quorum check is not sufficient, because it may count messages
         // that were never acknowledged.
         let option = LinearizerOption::new(None, true).with_wait_timeout(timings.election.start);

@@ -4,9 +4,9 @@
 //! starts an election some time after the lease has expired. With the default timeouts, this is
 //! more than three seconds after the leader's last message. But a lost leader can be detected
 //! earlier: a process that dies closes its connections, and a process that is suspended or
-//! disconnected sends no heartbeats. A follower that notices one of these signs asks the leader
-//! whether it still leads. Without a positive reply, it revokes the lease and asks the other
-//! members for their votes.
+//! disconnected sends no heartbeats. A follower that notices one of these signs asks the leader to
+//! confirm its leadership. If the leader does not confirm, the follower revokes the lease and asks
+//! the other members for their votes.
 //!
 //! The other members agree only if they cannot reach the leader either. A member whose own network
 //! link is broken therefore cannot depose a leader that the majority can still reach.
@@ -24,8 +24,8 @@ use crate::raft::{TypeConfig, from_vote};
 use crate::wal::StoredVote;
 use crate::{Leadership, Timings};
 
-/// Number of missed heartbeats after which a follower asks the leader whether it still leads. This
-/// request is cheap, so an occasional late heartbeat does no harm.
+/// Number of missed heartbeats after which a follower asks the leader to confirm its leadership.
+/// This request is cheap, so an occasional late heartbeat does no harm.
 const MISSED_HEARTBEATS: u32 = 3;
 
 pub(super) async fn watch_leader(group: Group) {
@@ -77,9 +77,9 @@ impl Group {
                 Some(held) => {
                     !(held.committed && held.leader == vote.leader && held.term >= vote.term)
                 }
-                // A leader that serves reads by lease may still do so, even if this member cannot
-                // reach it. This member must therefore honor the lease and not elect another
-                // leader.
+                // A leader that uses lease reads may still be serving them, even if this member
+                // cannot reach it. This member must therefore wait for the lease to expire before
+                // electing another leader.
                 None => !self.0.contact.reads_by_lease(),
             };
             if is_gone {

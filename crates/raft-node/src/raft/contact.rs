@@ -24,8 +24,8 @@ pub(super) struct AcceptedAppend {
     /// Last entry that the leader knows to be committed.
     pub(super) committed: Option<LogPosition>,
     pub(super) log_match: LogMatch,
-    /// Last entry that this member had acknowledged, if its log no longer contained that entry when
-    /// the append arrived. `None` means that no acknowledged entry was lost.
+    /// Last acknowledged entry, set only if that entry was missing from this member's log when the
+    /// append arrived.
     pub(super) lost: Option<LogPosition>,
 }
 
@@ -94,9 +94,9 @@ impl LeaderContact {
         self.0.lock().reads_by_lease
     }
 
-    /// Last entry that this member has acknowledged, if its log has lost it. This member must not
-    /// vote until the leader has sent the entry again, because it could otherwise help to elect a
-    /// leader that lacks committed entries.
+    /// Returns the last acknowledged entry if it is missing from this member's log. This member
+    /// must not vote until the leader has sent the entry again, because it could otherwise help to
+    /// elect a leader that lacks committed entries.
     pub(crate) fn missing(&self) -> Option<LogPosition> {
         self.0.lock().missing
     }

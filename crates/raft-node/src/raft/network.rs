@@ -45,7 +45,8 @@ pub(crate) struct Network {
     /// Timeout of an append with entries, which may have to wait for a slow disk. Heartbeats have a
     /// shorter timeout.
     append_timeout: Duration,
-    /// Whether this member serves reads by lease when it leads. Its followers must know this.
+    /// Whether this member uses lease reads when it is the leader. The setting is sent to its
+    /// followers.
     lease_reads: bool,
     calls: Arc<AtomicU64>,
     answered: Arc<Mutex<Answered>>,
@@ -110,9 +111,9 @@ impl Network {
         Connection { to, endpoint: endpoint.clone(), network: self.clone(), purpose }
     }
 
-    /// Returns the latest time at which a majority of the members is known to have followed the
-    /// leader elected by `vote`. Each of them has responded to a message that was sent at that time
-    /// or later.
+    /// Returns the most recent time at which a majority is known to have recognized the leader
+    /// elected by `vote`. Each member of that majority has responded to a message sent at or after
+    /// that time.
     pub(crate) fn followed_since(
         &self,
         vote: StoredVote,
@@ -150,8 +151,8 @@ impl Network {
         let connection = self.to(member, endpoint, Purpose::Heartbeat);
         match connection.current_vote(within).await {
             Ok(held) => from_vote(held) <= from_vote(vote),
-            // Members of older versions do not support this call. Send a heartbeat instead: the
-            // response contains the same information, but the member has to sync its log.
+            // Members running older releases do not support this call. Send a heartbeat instead:
+            // the response contains the same information, but the member has to sync its log.
             Err(why) if why.is_final => {
                 let heartbeat = AppendEntriesRequest {
                     vote: from_vote(vote),
@@ -397,7 +398,7 @@ impl Connection {
                 Err(why) => why,
             };
             tries += 1;
-            // A final refusal means that another transfer has replaced this one.
+            // A non-retryable error means that another transfer has replaced this one.
             if tries == FRAME_TRIES || refused.is_final {
                 return Err(refused);
             }

@@ -118,8 +118,8 @@ impl RaftService {
             entries.into_iter().map(|(at, payload)| decode_entry(at, payload)).collect();
         let entries = entries.map_err(|error| refused(error.to_string()))?;
         let last = entries.last().map(|entry| to_position(&entry.log_id)).or(append.previous);
-        // Leaders of earlier releases report the last acknowledged entry only in heartbeats, which
-        // do not belong to a stream.
+        // Leaders running earlier releases report the last acknowledged entry only in heartbeats,
+        // which do not belong to a stream.
         let in_heartbeat =
             append.previous.filter(|_| append.position.is_none() && entries.is_empty());
         let acknowledged = append.acknowledged.max(in_heartbeat);
@@ -330,7 +330,8 @@ impl GroupEntry {
             Acknowledged::Unchanged => {}
             Acknowledged::Lost(lost @ LogPosition { index, .. }) => {
                 self.raft.runtime_config().elect(false);
-                // Record this in the log, so that this member does not vote after a restart either.
+                // Record the loss in the log, so that this member still refuses to vote after a
+                // restart.
                 self.wal.save_missing(group, Some(lost));
                 tracing::error!(
                     %group,
@@ -347,7 +348,7 @@ impl GroupEntry {
         }
     }
 
-    /// Refuses all appends, including those that wait for their turn.
+    /// Refuses all appends, including those waiting for their turn.
     pub(crate) fn close(&self) {
         self.append_order.close();
     }

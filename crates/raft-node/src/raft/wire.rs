@@ -49,7 +49,8 @@ pub(super) struct Append<'a> {
     #[n(6)]
     pub(super) reads_by_lease: Option<bool>,
     /// Last entry that the receiver has acknowledged in this leader's term. If its log ends
-    /// earlier, it has lost synced entries. Leaders of earlier releases do not send this field.
+    /// earlier, it has lost synced entries. Leaders running earlier releases do not send this
+    /// field.
     #[n(7)]
     pub(super) acknowledged: Option<LogPosition>,
 }
@@ -106,8 +107,8 @@ pub(super) struct Transfer {
     pub(super) from: StoredVote,
     #[n(2)]
     pub(super) last: Option<LogPosition>,
-    /// Member that should lead next. Every voter receives this, so that none of them keeps
-    /// supporting the current leader.
+    /// Member that should become the next leader. The request goes to every voter, so that they all
+    /// stop supporting the current leader.
     #[n(3)]
     pub(super) next: u64,
 }
@@ -175,9 +176,9 @@ pub(super) struct SnapshotState {
     pub(super) next: u64,
 }
 
-/// Asks which vote a member holds. A leader sends this to all members: if a majority still holds a
-/// vote for the leader, no other member has replaced it. A follower sends it to the leader, to
-/// learn whether the leader still leads.
+/// Asks a member for its current vote. The leader sends this request to all members: if a majority
+/// still votes for it, it has not been deposed. A follower sends this request to check that its
+/// leader is still the leader.
 #[derive(Debug, Encode, Decode)]
 pub(super) struct GetVote {
     #[n(0)]

@@ -1,8 +1,8 @@
 //! Checks the invariants of a few rows at a time.
 //!
-//! A pass covers all rows once. In each round, every table with unchecked rows gets one step. If
-//! there are only a few rows, the pass also checks the invariants that span several rows, such as
-//! sums.
+//! A pass covers all rows once. The steps go round-robin through the tables that still have
+//! unchecked rows. If there are only a few rows, the pass also checks the invariants that span
+//! several rows, such as sums.
 //!
 //! Violations are reported, but this member continues. Stopping it would not help, because the
 //! other members have the same rows.
@@ -78,12 +78,12 @@ impl Checks {
             let what = state.broken_sums.first()?;
             let sums = state.broken_sums.len();
             return Some(format!(
-                "{sums} invariants do not hold, see the log of this member; one is: {what}"
+                "{sums} invariants are violated (see this member's log), for example: {what}"
             ));
         };
         let rows = state.broken.len();
         Some(format!(
-            "{rows} rows break an invariant, see the log of this member; one is in table {}: {what}",
+            "{rows} rows break an invariant (see this member's log), for example in table {}: {what}",
             table.name
         ))
     }
@@ -162,7 +162,7 @@ impl State {
         Ok(has_more)
     }
 
-    /// Notes that the rest of a table cannot be read. The next pass restarts from its first row.
+    /// Records that the rest of a table cannot be read. The next pass restarts from its first row.
     fn note_unreadable(&mut self, table: Table, fault: &StorageFault) {
         let from = self.positions.remove(&table).unwrap_or_default();
         if self.unreadable.insert(table, fault.to_string()).is_none() {
@@ -278,7 +278,7 @@ mod tests {
         tables.put(OTHERS, b"lonely", vec![1]);
         let checks = Checks::default();
         while checks.step(&NotZero, &tables) {}
-        let found = checks.violations().expect("there is only one other");
+        let found = checks.violations().expect("`OTHERS` has a single row");
         assert!(found.contains("1 invariants") && found.contains("an odd number"), "{found}");
         tables.put(OTHERS, b"large", vec![1; MAX_WHOLE]);
         tables.put(OTHERS, b"third", vec![1]);

@@ -69,7 +69,8 @@ impl Overlay {
     }
 }
 
-/// Changes since a certain point in time. Readers share them while newer ones are added.
+/// Changes since a certain point in time. Readers can keep using a shared view of them while newer
+/// changes are added.
 ///
 /// A reader keeps references to the layers of its view. A layer without readers absorbs newer
 /// changes directly. Otherwise the changes become a new layer. Once the new layer reaches a quarter

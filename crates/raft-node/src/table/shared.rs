@@ -41,8 +41,8 @@ pub(super) struct Shared {
     /// Held during a flush or the installation of a snapshot. Lock it before `current`, never after
     /// it.
     pub(super) flushing: Mutex<()>,
-    /// Stored results of the applied state. They are used only by `apply` and by the installation
-    /// of a snapshot, which never run at the same time.
+    /// Cached request results as of the applied state. They are used only by `apply` and by
+    /// snapshot installation, which never run concurrently.
     pub(super) answers: Mutex<AnswerCache>,
     pub(super) unflushed: AtomicU64,
     /// Number of snapshots received since startup, finished or not. It makes their file names

@@ -321,7 +321,7 @@ mod tests {
     fn a_row_with_changed_bytes_is_a_fault() {
         let mut sealed = seal(b"\x01key", b"value");
         assert_eq!(unseal(b"\x01key", &sealed).expect("as written"), b"value");
-        assert!(unseal(b"\x01kex", &sealed).is_err(), "another key's value");
+        assert!(unseal(b"\x01kex", &sealed).is_err(), "value stored under a different key");
         for at in 0..sealed.len() {
             sealed[at] ^= 0x10;
             assert!(unseal(b"\x01key", &sealed).is_err(), "byte {at} changed");

@@ -134,8 +134,8 @@ impl Flusher {
         Some(Taken { operations, committed: std::mem::take(&mut state.committed), unused, leaving })
     }
 
-    /// If the last batch was large, waits briefly for more operations, until the queue contains as
-    /// many as the last two batches together.
+    /// If the last batch was large, waits briefly for more operations, until the queue is as long
+    /// as the last two batches combined.
     fn linger(&self, state: &mut MutexGuard<'_, State>) {
         let many = u32::try_from(self.last.operations).unwrap_or(u32::MAX);
         if many <= MANY {
@@ -234,8 +234,8 @@ fn read_leaving(
     })
 }
 
-/// Returns the oldest segments, up to the first one that is still used. When they are removed, the
-/// remaining log has no gap and begins with a segment that contains the state of every group.
+/// Returns the unused segments at the start of the log. Removing them leaves no gap, and the first
+/// remaining segment contains the state of every group.
 fn unused_segments(index: &Index, current: u64) -> Vec<u64> {
     index
         .segments
@@ -421,7 +421,7 @@ impl Writer {
         // `make_room` guarantees this. A frame after the end of the segment could not be read back.
         assert!(
             self.position() <= self.segment.size,
-            "{} bytes in a segment of {}",
+            "{} bytes do not fit in a segment of {} bytes",
             self.position(),
             self.segment.size
         );
@@ -463,8 +463,8 @@ impl Writer {
     }
 }
 
-/// Prepares segments in advance on its own thread, because filling a segment with zeros takes as
-/// long as many syncs.
+/// Prepares segments in advance on a separate thread, because zero-filling a segment takes much
+/// longer than a sync.
 pub(super) struct Preparer {
     dir: std::path::PathBuf,
     /// Dropped to end the thread.

@@ -52,7 +52,7 @@ pub(crate) struct GroupHead {
     pub(crate) purged: Option<LogPosition>,
     #[n(3)]
     pub(crate) committed: Option<LogPosition>,
-    /// Last entry that this member acknowledged, if the log has lost it.
+    /// Last entry that this member acknowledged, set only if that entry is missing from the log.
     #[n(4)]
     pub(crate) missing: Option<LogPosition>,
 }
@@ -176,7 +176,11 @@ impl Codec {
     ) {
         // Segments are smaller than 4 GiB, and records that do not fit into one are refused
         // earlier.
-        assert!(u32::try_from(payload.len()).is_ok(), "a record of {} bytes", payload.len());
+        assert!(
+            u32::try_from(payload.len()).is_ok(),
+            "a record of {} bytes is too large",
+            payload.len()
+        );
         let mut header = [0; HEADER];
         header[..4].copy_from_slice(&(payload.len() as u32).to_le_bytes());
         header[8] = kind;

@@ -132,7 +132,7 @@ impl Live {
         // live entry.
         assert!(
             *live >= length,
-            "segment {} has {live} live bytes and loses {length}",
+            "segment {} has only {live} live bytes, cannot subtract {length}",
             location.segment
         );
         *live -= length;

@@ -5,7 +5,7 @@
 //! write and one sync. The vote, purge point and member id of every group are written again at the
 //! start of each segment, so a segment without live entries can be deleted.
 //!
-//! A failed write or sync is final: all later operations fail, and the process must exit and read
+//! A failed write or sync is fatal: all later operations fail, and the process must exit and read
 //! its log again.
 
 mod flusher;
@@ -52,7 +52,7 @@ pub(crate) struct Wal(Arc<Closing>);
 struct Closing {
     shared: Arc<Shared>,
     flusher: Mutex<Option<std::thread::JoinHandle<()>>>,
-    /// Held until the log is closed. Another process can then open it, even if handles remain.
+    /// Held until the log is closed. Another process can then open the log, even if handles remain.
     lock: Mutex<Option<File>>,
 }
 
@@ -77,7 +77,7 @@ impl Closing {
 }
 
 impl Wal {
-    /// Reads the log in `dir` and continues it. Blocks.
+    /// Recovers the log in `dir` and opens it for appending. Blocks the calling thread.
     pub(crate) fn open(dir: &Path, options: WalOptions) -> Result<Self, OpenError> {
         options.validate()?;
         std::fs::DirBuilder::new()
@@ -194,7 +194,7 @@ impl Wal {
             // second leader in that term.
             assert!(
                 head.vote.is_none_or(|before| before.term <= vote.term),
-                "{group}: {vote:?} after {:?}",
+                "{group}: vote {vote:?} is older than the stored vote {:?}",
                 head.vote
             );
             head.vote = Some(vote);
@@ -240,7 +240,7 @@ impl Wal {
         self.queue_with(group, None, |index| {
             let log = known(index, group)?;
             log.head.missing = missing;
-            // Earlier releases also read this note and ignore the new field.
+            // Earlier releases can still read this record; they ignore the new field.
             Ok(Change::Note(Note::Checkpoint(log.head.clone())))
         });
     }
@@ -309,7 +309,7 @@ impl Wal {
     }
 }
 
-/// Returns the log of a group, or an error if the group has none. Without this check, a note about
+/// Returns the log of a group, or an error if the group has none. Without this check, a record for
 /// such a group would create a log at the next start.
 fn known(index: &mut Index, group: GroupId) -> Result<&mut GroupLog, String> {
     index.groups.get_mut(&group).ok_or_else(|| format!("{group} has no log on this disk"))

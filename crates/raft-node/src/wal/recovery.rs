@@ -327,7 +327,7 @@ impl Replayed {
     }
 }
 
-/// Applies a note to a group's head, if it changes the head.
+/// Updates a group's metadata (`GroupHead`) from a non-entry record, if the record affects it.
 pub(super) fn note_in_head(head: &mut GroupHead, note: &Note) {
     match note {
         Note::Vote(vote) => head.vote = Some(*vote),

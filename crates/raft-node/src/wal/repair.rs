@@ -29,8 +29,8 @@ pub struct WalRepair {
     pub kept_in: Option<PathBuf>,
     /// Last entry of each group. Empty if the log cannot be read.
     pub groups: Vec<(GroupId, LogIndex)>,
-    /// Groups in which this member does not vote, with the last entry that it had acknowledged and
-    /// lost.
+    /// Groups in which this member has stopped voting because it lost acknowledged entries, each
+    /// with the last lost entry.
     pub missing: Vec<(GroupId, LogIndex)>,
 }
 

@@ -72,7 +72,7 @@ impl Segment {
         // Only segments before the current one are reused, and the new one comes after it.
         assert!(
             self.sequence < sequence,
-            "segment {} cannot be used again as {sequence}",
+            "segment {} cannot be reused as segment {sequence}",
             self.sequence
         );
         let spare = spare_path(dir, sequence);

@@ -189,7 +189,7 @@ fn the_remaining_segments_have_no_gap_however_many_are_freed_at_once() {
             next += 20;
         }
         synced(|done| wal.purge(GROUP, at(next - 2), done));
-        // The next batch writes only a note, so it uses no spare segment.
+        // The next batch writes only a metadata record, so it uses no spare segment.
         synced(|done| wal.purge(GROUP, at(next - 2), done));
         let left = segments(&dir);
         assert!(left.len() <= 4, "{left:?}");

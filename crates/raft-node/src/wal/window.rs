@@ -11,7 +11,7 @@ use super::segment::Segment;
 
 /// Buffer size. It is large enough that the number of reads does not matter.
 const BYTES: usize = 1 << 20;
-/// Number of bytes that a search examines at once, and skips if all are zero.
+/// Number of bytes that a search examines at a time. All-zero ranges are skipped.
 const STRETCH: usize = 4096;
 const ZEROS: [u8; STRETCH] = [0; STRETCH];
 

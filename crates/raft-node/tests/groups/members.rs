@@ -235,7 +235,8 @@ async fn messages_of_other_roles_and_for_other_members_are_refused() {
             .await;
     cluster.network.attach(endpoint(follower), stranger.host.service());
     cluster.leader().await.set("a", "2").await;
-    // The other members commit entries, and their heartbeats reach the stranger in the meantime.
+    // The other members commit entries, and their heartbeats reach the unrelated process in the
+    // meantime.
     let heartbeats = cluster.leader().await;
     for number in 0..20 {
         heartbeats.set("b", &number.to_string()).await;

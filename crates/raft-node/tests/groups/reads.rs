@@ -79,7 +79,7 @@ async fn a_leader_that_restarts_at_once_returns_everything_it_acknowledged() {
                 }
             }
         }
-        assert!(answered > 0, "nobody leads");
+        assert!(answered > 0, "no leader was elected");
     }
 }
 

@@ -234,7 +234,7 @@ impl Cluster {
         self.dir.path().join(id.to_string())
     }
 
-    /// Returns the member that leads and can reach a majority.
+    /// Returns the leader that can reach a majority.
     pub(crate) async fn leader(&self) -> &Member {
         let deadline = soon();
         loop {
@@ -249,7 +249,7 @@ impl Cluster {
                     return member;
                 }
             }
-            assert!(Instant::now() < deadline, "nobody leads");
+            assert!(Instant::now() < deadline, "no leader was elected");
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     }
