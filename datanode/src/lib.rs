@@ -1,8 +1,8 @@
 //! Datanode: stores blocks in container files on its disks.
 //!
-//! The data of a large block arrives through `write`, and that of a small block in its `put`. An
-//! entry in the pipeline's log commits the block. A datanode acknowledges data only when it is
-//! durable: in a synced container file, or in the log.
+//! Large blocks arrive through `write`; small blocks arrive inline in their `put`. An entry in the
+//! pipeline's log commits the block. A datanode acknowledges data only when it is durable: in a
+//! synced container file, or in the log.
 //!
 //! The logic is in `datanode-core`. `docs/formats/container-file.md` describes the files on a disk.
 

@@ -56,8 +56,8 @@ impl fmt::Debug for Inner {
     }
 }
 
-/// Maximum number of containers that are copied at the same time. Each copy uses the full speed of
-/// a disk and of a network link.
+/// Maximum number of containers that are copied at the same time. Each copy can saturate a disk and
+/// a network link.
 const COPIES: usize = 2;
 
 #[derive(Debug)]

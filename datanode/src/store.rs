@@ -160,9 +160,9 @@ impl Store {
             None => {}
         }
         let adopted = adopt()?;
-        // The copy was requested for this id, and the source must not choose another one. Under
-        // another id, readers would get the blocks of a different container.
-        assert_eq!(adopted.id, container, "a copy has the id that was requested");
+        // The copy must have the requested id. Otherwise readers would get the blocks of a
+        // different container.
+        assert_eq!(adopted.id, container, "a copy must have the requested container id");
         self.containers.write().insert(container, adopted);
         Ok(())
     }
@@ -347,7 +347,7 @@ fn add(containers: &mut BTreeMap<ContainerId, Arc<Container>>, found: Arc<Contai
     };
     warn!(container = %used.id, used = %used.disk.root.display(), ignored = %ignored.disk.root.display(), "found two replicas of a container, using the more complete one");
     // Remove the ignored replica from its disk's list of changed containers. A flush looks up the
-    // containers in this list by id, so it would find the replica that is used.
+    // containers in this list by id, so it would find the active replica instead.
     ignored.disk.dirty.lock().remove(&ignored.id);
     containers.insert(used.id, used);
 }
@@ -377,7 +377,7 @@ fn open_containers(
             (Some(id), Some("data")) => {
                 let opened = open_container(disk, id, rows.remove(&id), length, lost_data)?;
                 if let Some(container) = opened.as_ref().filter(|_| combined.contains(&path)) {
-                    info!(container = %id, "container file that was missing has come back");
+                    info!(container = %id, "missing container file has been restored");
                     container.find_missing()?;
                     unprotect(&path)
                         .map_err(|error| disk.fails("removing a replacement file", &error))?;

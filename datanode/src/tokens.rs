@@ -46,7 +46,7 @@ impl TokenVerifier {
         !self.keys.read().keys.is_empty()
     }
 
-    /// Opens a token, and returns it if it allows `access` to `length` bytes of `target`.
+    /// Verifies a token, and returns it if it allows `access` to `length` bytes of `target`.
     pub(crate) fn check(
         &self,
         sealed: &Bytes,

@@ -156,7 +156,7 @@ pub enum PutRejected {
     #[n(4)]
     #[error("the checksums do not match")]
     ChecksumMismatch,
-    /// The leader does not have the streamed data. The client should send it again.
+    /// The leader does not have the streamed data. The client should resend the data.
     #[n(5)]
     #[error("the streamed data of the block is not on this datanode")]
     NotWritten,

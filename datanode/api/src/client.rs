@@ -33,8 +33,8 @@ pub struct ClientConfig {
     pub write_stall: Duration,
     /// Time without data after which a read switches to another replica.
     pub read_stall: Duration,
-    /// Timeout that replaces the longer `read_stall` for a datanode that is not responding to any
-    /// reader. Such a datanode is tried again only if all other replicas fail.
+    /// Shorter replacement for `read_stall`, used when a datanode is not responding to any reader.
+    /// Such a datanode is retried only if all other replicas fail.
     pub read_silence: Duration,
     /// How long a datanode is avoided after a failure. During this time, it is tried only if all
     /// others fail.
@@ -122,7 +122,7 @@ impl BlockClient {
         is_good: impl Fn(&T) -> bool,
     ) -> Option<T> {
         let mut answer = std::pin::pin!(answer);
-        // Bytes that have already arrived need no timer.
+        // Skip the timer if the result is already available.
         if let Some(ready) = answer.as_mut().now_or_never() {
             return Some(ready);
         }
@@ -146,7 +146,7 @@ impl BlockClient {
     }
 }
 
-/// Hints from earlier calls to datanodes: who leads a pipeline, who failed, and who responded.
+/// Hints from earlier calls: the leader of each pipeline, and which datanodes failed or responded.
 #[derive(Debug)]
 pub(crate) struct DatanodeHints {
     leaders: Cache<PipelineId, DatanodeId>,

@@ -66,7 +66,7 @@ impl Fake {
     }
 
     pub(crate) fn state(&self) -> std::sync::MutexGuard<'_, State> {
-        self.0.lock().expect("no test panics with it held")
+        self.0.lock().expect("the mutex is not poisoned")
     }
 
     pub(crate) fn set(&self, datanode: u64, behavior: Behavior) -> &Self {

@@ -20,7 +20,7 @@ pub struct Piece {
     pub length: u64,
 }
 
-/// Error if no replica could provide the data.
+/// Error returned when no replica can provide the data.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("cannot read {block} from any replica: {reasons}")]
 pub struct ReadFailed {
@@ -127,7 +127,7 @@ struct OpenPiece {
     request: RequestId,
     piece: Piece,
     done: u64,
-    /// Replicas that are still to be asked in this round, in order.
+    /// Replicas not yet tried in this round, in order.
     untried: VecDeque<Replica>,
     rounds: usize,
     /// Number of bytes that had arrived when this round began.

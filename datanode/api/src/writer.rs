@@ -1,5 +1,5 @@
-//! Writes a block. A small one is part of its `put`, and a large one is first streamed to every
-//! replica.
+//! Writes a block. A small block is sent inline in its `put`; a large block is first streamed to
+//! every replica.
 //!
 //! Memory is bounded: the data of a streamed block waits in a bounded queue for each replica (a
 //! lane), and the lanes share their buffers. A replica that fails, or that delays the others for
@@ -337,7 +337,7 @@ const FAILURE_PAUSE: Duration = Duration::from_millis(100);
 struct Streaming {
     lanes: Vec<Lane>,
     length: u64,
-    /// Remaining time for which slow replicas may delay this block.
+    /// Remaining time budget for waiting on slow replicas of this block.
     lag_budget: Duration,
     /// Time after which the block fails if fewer than a majority of its replicas accept more data.
     stall: Duration,
@@ -381,7 +381,7 @@ impl Streaming {
         if self.lanes.len() < majority {
             return Err(failure_of(left).await);
         }
-        // Record these replicas as failed, so that the next block waits less for them.
+        // Record these replicas as failed, so that the next block uses a shorter timeout for them.
         left.iter()
             .filter(|lane| lane.is_open())
             .for_each(|lane| self.hints.failed(lane.replica.datanode));

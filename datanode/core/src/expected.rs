@@ -3,7 +3,7 @@
 
 use crate::record::DeleteBody;
 
-/// Bounds of the number of committed blocks that a replica should have.
+/// Lower and upper bounds on the number of committed blocks that a replica should have.
 ///
 /// The bounds differ after the deletion of blocks that may or may not have been committed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -166,8 +166,8 @@ pub enum ContainerState {
     /// Closed by an entry in the pipeline's log.
     #[n(1)]
     Closed,
-    /// Closed by this replica alone, without an entry in the log. Other replicas may have more
-    /// blocks.
+    /// Closed unilaterally by this replica, without an entry in the log. Other replicas may have
+    /// more blocks.
     #[n(2)]
     QuasiClosed,
 }
@@ -204,8 +204,8 @@ pub struct ProgressBody {
     pub index: u64,
 }
 
-/// Spans of the file that are free. The records in these spans may have been punched out, so only
-/// this record tells a rebuild that the spans are free.
+/// Spans of the file that are free. The records in these spans may have been punched out, so an
+/// index rebuild needs this record to know that the spans are free.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct FreeBody {
     /// Start and end of each span.
@@ -314,7 +314,7 @@ impl Draft {
         let body = body.to_cbor();
         assert!(
             HEADER_BYTES + body.len() <= payload_at as usize,
-            "a record's body runs into its payload"
+            "a record's body overlaps its payload"
         );
         Self { kind, body, payload_at, payload }
     }
@@ -379,10 +379,10 @@ impl Header {
             .then_some(Self { bytes: *bytes, layout })
     }
 
-    /// Returns whether these bytes are the header of a record that began at `at` before it was
-    /// damaged. The header is recognized by its position field, or by its magic number if only a
-    /// few bits of the position have changed. Clients cannot forge such a header, because they do
-    /// not know where their bytes are stored.
+    /// Returns whether these bytes look like the header of a damaged record at `at`. The header is
+    /// recognized by its position field, or by its magic number if only a few bits of the position
+    /// have changed. Clients cannot forge such a header, because they do not know where their bytes
+    /// are stored.
     pub fn was_header(bytes: &[u8; HEADER_BYTES], at: u64) -> bool {
         let own_at = bytes[8..].first_chunk().map_or(0, |own_at| u64::from_le_bytes(*own_at));
         at > 0 && own_at == at || bytes[..4] == MAGIC && (own_at ^ at).count_ones() <= 8
@@ -452,7 +452,7 @@ mod tests {
             Draft::new(&body, 10).encode(SALT, 8192, &mut bytes);
             assert_eq!(read_back(&bytes, 8192, SALT), Some(body.clone()));
             assert_eq!(read_back(&bytes, 8192 + 64, SALT), None, "moved: {body:?}");
-            assert_eq!(read_back(&bytes, 8192, Salt([8; 16])), None, "another file's: {body:?}");
+            assert_eq!(read_back(&bytes, 8192, Salt([8; 16])), None, "wrong salt: {body:?}");
         }
     }
 

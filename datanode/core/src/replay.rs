@@ -4,9 +4,9 @@
 //! This module serves two purposes:
 //!
 //! - A rebuild of the index has only the file, and restores all rows from it.
-//! - At startup, the index is correct up to its last flush, so only later records are read. They
-//!   provide the data of blocks. The commits of these blocks are replayed from the log, and each
-//!   commit must find the data that was acknowledged.
+//! - At startup, the index is correct up to its last flush, so only later records are read. These
+//!   records locate the acknowledged block data, which must be known before the commits are
+//!   replayed from the log.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,10 +31,11 @@ pub struct Replay {
     extents: BTreeMap<u64, (Extent, ExtentBody)>,
     /// Free spans from the `Free` records read so far.
     free: Vec<Span>,
-    /// Free spans of the whole file, known in advance. Maps starts to ends; the spans do not touch.
+    /// Free spans of the whole file, known in advance. Maps starts to ends; no two spans are
+    /// adjacent.
     freed: BTreeMap<u64, u64>,
-    /// Spans that no block uses, each with the number of the block for which it was written. Some
-    /// of them may also be in `free`.
+    /// Unused spans, each with the number of the block it was written for. Some may also be in
+    /// `free`.
     unclaimed: Vec<(u64, Span)>,
     progress: Option<ProgressBody>,
     end: u64,
@@ -76,9 +77,9 @@ pub struct Rebuilt {
 pub struct Tail {
     /// Complete blocks that may still be committed.
     pub written: BTreeMap<u64, BlockRow>,
-    /// Spans that no block in this part of the file uses, each with the number of the block for
-    /// which it was written. If a row in the index still refers to a span, the span is in use: its
-    /// block was complete and was damaged later. All other spans can be freed.
+    /// Spans not used by any block in this part of the file, each with the number of the block it
+    /// was written for. A span that the index still refers to must be kept: its block was written
+    /// completely and damaged later. All other spans can be freed.
     pub abandoned: Vec<(u64, Span)>,
     pub progress: Option<ProgressBody>,
 }
@@ -136,7 +137,7 @@ impl Replay {
     ) {
         // Space for an extent is reserved before its data arrives, so an extent before `synced_to`
         // may still contain data that was written after the sync. The record that completes the
-        // block is written last, so check its position instead.
+        // block is written last, so check that record's position instead.
         let is_synced = layout.at < self.synced_to;
         let mut is_whole = |extent: &Extent, sums: &[u8]| is_synced || is_whole(extent, sums);
         self.end = self.end.max(layout.end());
@@ -343,8 +344,8 @@ impl Replay {
             // Tombstones are only needed to refuse late commits, and no more commits can arrive.
             self.blocks.retain(|_, row| row.state != BlockState::Tombstone);
         } else if row.lacks_blocks {
-            // Other replicas may still have the deleted blocks. The tombstones prevent a comparison
-            // with these replicas from restoring the blocks.
+            // Other replicas may still have the deleted blocks. The tombstones keep the blocks from
+            // being resurrected during reconciliation with those replicas.
             for local in self.deleted {
                 self.blocks.entry(local).or_insert_with(BlockRow::tombstone);
             }

@@ -183,7 +183,7 @@ pub struct ContainerRow {
     #[cbor(default)]
     pub lacks_blocks: bool,
     /// Number of committed blocks that this replica should have. `None` if the number is unknown,
-    /// or if the replica lacks no blocks.
+    /// or if the replica is complete.
     #[n(11)]
     pub expected_blocks: Option<u64>,
 }
@@ -247,7 +247,7 @@ impl ContainerRow {
     }
 
     /// Returns whether deleted blocks must leave tombstones. This is necessary while their commits
-    /// may still arrive, from the log or from a comparison with another replica.
+    /// may still arrive, from the log or from reconciliation with another replica.
     pub fn keeps_tombstones(&self) -> bool {
         self.state != ContainerState::Closed || self.lacks_blocks
     }
@@ -390,7 +390,7 @@ mod tests {
             |expected_blocks| ContainerRow { lacks_blocks: true, expected_blocks, ..whole.clone() };
         let rows = [Some(&stored), Some(&written), None];
         assert_eq!(whole.count_committed(rows), Some(1));
-        assert_eq!(lacking(Some(2)).count_committed(rows), Some(1), "all rows are here again");
+        assert_eq!(lacking(Some(2)).count_committed(rows), Some(1), "no rows are missing");
         for expected in [Some(3), None] {
             assert_eq!(lacking(expected).count_committed([Some(&stored)]), Some(1));
             assert_eq!(lacking(expected).count_committed([Some(&written)]), None);

@@ -1,6 +1,6 @@
 //! Repairs the replicas on this datanode: fetches missing and damaged data of committed blocks.
 //!
-//! The data comes from the other members of the pipeline and from the replicas that the SCM names.
+//! The data comes from the other members of the pipeline and from the replicas that the SCM lists.
 //! A block is assembled chunk by chunk from all copies, including the damaged one on this datanode.
 //! It can be restored as long as each of its chunks is intact in some copy. The new copy is written
 //! to another position in the container's file before the old one is freed.
@@ -41,7 +41,7 @@ const PAGE: usize = 1024;
 const STALL: Duration = Duration::from_secs(10);
 /// Number of retries, one per pass, before a block that the disk could not read counts as damaged.
 const SUSPECT_TRIES: u32 = 3;
-/// Maximum backoff for a container if none of its blocks could be fetched.
+/// Maximum backoff for a container for which no block could be fetched.
 const MAX_PAUSE_BETWEEN: Duration = Duration::from_secs(60);
 
 #[derive(Debug)]
@@ -84,7 +84,7 @@ struct Pass {
 /// Replicas that may provide a container's data.
 struct SourceReplicas {
     replicas: Vec<Replica>,
-    /// Whether the SCM provided this list. Only then is the list complete.
+    /// Whether the list came from the SCM, in which case it is known to be complete.
     are_all: bool,
 }
 
@@ -104,7 +104,8 @@ enum Outcome {
     Cleared,
     /// A replica that may have the block did not respond.
     Failed,
-    /// All replicas responded, but at least one chunk of the block is not intact in any of them.
+    /// All replicas responded, but at least one chunk of the block is missing or damaged on all of
+    /// them.
     Nowhere,
 }
 

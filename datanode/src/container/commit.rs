@@ -189,7 +189,7 @@ impl Container {
             // unfinished block starts before the old position.
             assert!(
                 indexed_to >= live.row.indexed_to,
-                "{}: the index would forget records before {}",
+                "{}: the indexed position would move backward from {}",
                 self.id,
                 live.row.indexed_to
             );

@@ -18,9 +18,8 @@ use super::{Container, FORMAT, Page, ROWS_AT_A_TIME, RowsLock, create_file, flus
 use crate::disk::scan::{read_file_body, rebuild};
 use crate::disk::{Disk, DiskError, Need, protect};
 
-/// Distance from the last indexed position of a missing file to the first record of its
-/// replacement. The missing file may extend past its last indexed position, but always by less than
-/// this distance.
+/// Gap between the last indexed offset of a missing file and the first record of its replacement.
+/// The missing file may contain unindexed data, but always less than this amount.
 const GAP: u64 = 64 << 30;
 
 impl Container {
@@ -120,7 +119,7 @@ impl Container {
                     && known.has_content(found.length, &found.sums)
             };
             if let Some(known) = known.as_deref().filter(is_found) {
-                // The data has not been verified yet, so mark the block as damaged until it is.
+                // Mark the block as damaged until its data has been verified.
                 let row = BlockRow { state: BlockState::Damaged, index: known.index, ..found };
                 lock.set(local, Some(known), Some(row));
             }
@@ -169,8 +168,8 @@ impl Container {
     /// Creates a container with rows that are not in the index yet.
     fn with_rows(disk: Arc<Disk>, id: ContainerId, found: Rebuilt) -> Arc<Self> {
         let Rebuilt { mut row, blocks, dead, .. } = found;
-        // While the rows were missing, the log may have added blocks to another file of this
-        // container.
+        // While the rows were missing, log entries may have added blocks to a different file for
+        // this container.
         row.lacks_blocks |= row.state == ContainerState::Open;
         let container = Arc::new(Self::new(disk, id, row));
         let mut live = container.live.lock();

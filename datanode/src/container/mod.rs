@@ -1,8 +1,8 @@
 //! Container: many blocks in one file.
 //!
-//! A block's row is looked up first among the rows that wait in memory for the next flush, and then
-//! in the index. Code that changes a row holds the container's `RowsLock` from the lookup of the
-//! old row to the write of the new one.
+//! A block's row is looked up first among the unflushed rows in memory, and then in the index. Code
+//! that changes a row holds the container's `RowsLock` from the lookup of the old row to the write
+//! of the new one.
 //!
 //! The order of steps protects data against crashes. Data is written before a row refers to it, and
 //! synced before this row is committed to the index. The space of a deleted block is released only
@@ -40,7 +40,8 @@ use error::RowOrDiskError;
 use sync::Syncer;
 pub(crate) use write::{Accepted, Incoming};
 
-/// Version of the container files. Raised when earlier releases can no longer read new files.
+/// Format version of the container files. Incremented when earlier releases can no longer read new
+/// files.
 const FORMAT: u32 = 1;
 
 #[derive(Debug)]
@@ -83,17 +84,18 @@ struct Live {
     /// Blocks that are missing or damaged in this replica, and that the other replicas cannot
     /// provide either.
     lost: BTreeSet<u64>,
-    /// Replicas that this one was last compared with, and the time of that comparison.
+    /// Replicas that this replica was last compared with, and the time of that comparison.
     compared: Option<(Vec<Replica>, Instant)>,
 }
 
 /// Number of rows that are read at a time.
 const ROWS_AT_A_TIME: usize = 1000;
 
-/// Maximum number of suspects per container. Any others will be found again later.
+/// Maximum number of suspect (unreadable) blocks tracked per container. Any others will be found
+/// again later.
 const MAX_SUSPECTS: usize = 1000;
 
-/// Exclusive right to change the rows of a container.
+/// Lock that must be held to change the rows of a container.
 #[derive(Debug)]
 pub(crate) struct RowsLock<'a> {
     container: &'a Container,
@@ -173,8 +175,8 @@ impl Container {
         Ok(container)
     }
 
-    /// Adds the blocks that the file contains after `from`, the position up to which the index is
-    /// complete.
+    /// Indexes the blocks stored in the file after `from`. The index already covers everything
+    /// before that position.
     fn recover(self: &Arc<Self>, from: u64) -> Result<(), DiskError> {
         let mut replay = Replay::default();
         let file = self.file()?;
@@ -453,7 +455,7 @@ impl Container {
             positions.push(next);
             next += draft.span();
         }
-        assert_eq!(next, at + length, "the records fill the space that was reserved for them");
+        assert_eq!(next, at + length, "the records must exactly fill their reserved space");
         Ok(positions)
     }
 
@@ -514,7 +516,7 @@ impl RowsLock<'_> {
         // tombstones are gone.
         assert!(
             state != ContainerState::Open || live.row.state == ContainerState::Open,
-            "{} would open again",
+            "{} is closed and must not be reopened",
             self.container.id
         );
         live.row.state = state;
@@ -561,8 +563,8 @@ impl RowsLock<'_> {
     /// Deletes blocks. The next flush makes the deletion durable.
     ///
     /// Commits of these blocks may still arrive: from the log while the container is open, and
-    /// later from a replica that this one is compared with. Until the container is closed and
-    /// complete, tombstones prevent these commits from restoring the blocks.
+    /// later from reconciliation with another replica. Until the container is closed and complete,
+    /// tombstones prevent these commits from restoring the blocks.
     pub(crate) fn delete(&self, locals: &[u64]) -> Result<(), RowOrDiskError> {
         let row = self.container.row();
         let leaves_tombstones = row.keeps_tombstones();
@@ -587,9 +589,9 @@ impl RowsLock<'_> {
             .and_then(|blocks| ExpectedBlocks::exactly(blocks).after_delete(&body).known());
         let mut records: Vec<(Draft, &[u8])> = vec![(Draft::new(&Body::Delete(body), 0), &[])];
         if row.expected_blocks.is_some() && expected_blocks.is_none() {
-            // This deletion makes the expected number of blocks unknown, so that number no longer
-            // shows that the replica lacks blocks. Record explicitly that it does, in case the
-            // index is rebuilt.
+            // After this deletion, the expected block count is unknown and can no longer show that
+            // the replica is incomplete. Record the incomplete state explicitly, so that it
+            // survives an index rebuild.
             let after = ContainerRow { expected_blocks, ..row };
             records.push((Draft::new(&after.state_record(), 0), &[]));
         }

@@ -72,10 +72,7 @@ impl Syncer {
                 Ok(()) => {
                     self.done.send_modify(|done| {
                         if let Ok(done) = done {
-                            assert!(
-                                *done <= upto,
-                                "runs do not overlap, and each covers the requests before it"
-                            );
+                            assert!(*done <= upto, "syncs must complete in request order");
                             *done = upto;
                         }
                     });

@@ -45,7 +45,7 @@ pub(crate) enum Accepted {
     Written,
     /// The block's commit had already arrived, so the block is now stored.
     Stored,
-    /// The block was deleted, or is already committed with the same or other bytes.
+    /// The block was deleted, or is already committed (with identical or different data).
     Unwanted,
 }
 
@@ -97,7 +97,7 @@ impl Incoming {
                 open.filled += taken;
                 assert!(
                     open.filled <= open.capacity,
-                    "{} bytes in an extent of {}: the record after it is damaged",
+                    "wrote {} bytes to an extent of {} bytes, overwriting the next record",
                     open.filled,
                     open.capacity
                 );
@@ -135,11 +135,11 @@ impl Incoming {
         let Some(open) = self.open.take() else { return Ok(()) };
         let first = (open.offset / CHUNK_BYTES as u64) as usize;
         let sums = self.summer.sums_from(first);
-        // The extent is full or the last one of the block, so no chunk continues in another extent.
+        // The extent is either full or the block's last extent, so no chunk spans two extents.
         assert_eq!(
             sums.len() as u64,
             open.filled.div_ceil(CHUNK_BYTES as u64) * 4,
-            "each chunk of an extent has its checksum"
+            "each chunk of an extent must have a checksum"
         );
         let body = Body::Extent(ExtentBody { local: self.local, offset: open.offset, sums });
         let draft = Draft::with_payload_at(&body, open.payload_at, open.filled as u32);
@@ -170,7 +170,7 @@ impl Incoming {
         self.summer.end();
         self.end_extent()?;
         let written: u64 = self.full.iter().map(|extent| u64::from(extent.length)).sum();
-        assert_eq!(written, self.length(), "a block's extents add up to the bytes received");
+        assert_eq!(written, self.length(), "a block's extents must add up to the bytes received");
         let extents = self.full.iter().map(|extent| extent.record).collect();
         let body = Body::Written(WrittenBody { local: self.local, length: self.length(), extents });
         self.container.append(Need::Data, &[(Draft::new(&body, 0), &[])])?;

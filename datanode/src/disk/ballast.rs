@@ -2,8 +2,8 @@
 //!
 //! Without it, nothing could be deleted from a full disk, because a delete writes a record and
 //! changes the index before it releases any space. The ballast is therefore allocated in advance,
-//! and removed when a write that is needed to delete data finds no other space. Until the ballast
-//! is restored, the disk accepts no blocks, but reads and deletes still work.
+//! and released when such a write runs out of space. Until the ballast is restored, the disk
+//! accepts no blocks, but reads and deletes still work.
 
 use std::fs::{self, OpenOptions};
 use std::io;
@@ -71,7 +71,7 @@ impl Ballast {
     }
 
     /// Releases the ballast if it is held. Returns whether the ballast is released now, by this
-    /// thread or another one. If so, a write that found no space should be retried.
+    /// thread or another one. If so, a write that ran out of space should be retried.
     pub(crate) fn release(&self) -> bool {
         let mut state = self.state.lock();
         if *state == State::Held {

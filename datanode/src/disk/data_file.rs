@@ -73,12 +73,13 @@ impl DataFile {
         self.write(need, || self.file.write_all_at(bytes, at))
     }
 
-    /// Writes the pieces one after another from `at` on, without copying them together first.
+    /// Writes the pieces consecutively, starting at `at`, without first copying them into one
+    /// buffer.
     pub(crate) fn write_pieces(&self, pieces: &[Bytes], at: u64) -> io::Result<()> {
         self.write(Need::Data, || write_pieces(&self.file, pieces, at))
     }
 
-    /// Writes records with their payloads, one after another from `at` on.
+    /// Writes records and their payloads consecutively, starting at `at`.
     ///
     /// If this fails, the headers of all these records are erased, because some may have reached
     /// the file without their payloads.
@@ -99,8 +100,9 @@ impl DataFile {
             bytes.extend_from_slice(payload);
             bytes.resize(bytes.len().next_multiple_of(RECORD_ALIGN as usize), 0);
         }
-        // Each payload is as long as its draft says. A longer one would overwrite the next record.
-        assert_eq!(bytes.len() as u64, length, "records fit exactly into their reserved space");
+        // Each payload must have the length declared in its draft. A longer payload would overwrite
+        // the next record.
+        assert_eq!(bytes.len() as u64, length, "records must exactly fill their reserved space");
         let outcome = self.write_at(need, &bytes, at);
         if outcome.is_err() {
             let mut from = at;

@@ -14,8 +14,8 @@ use super::ballast::Ballast;
 pub(crate) enum Need {
     /// Block data. The write fails if the disk is full.
     Data,
-    /// Metadata, such as rows, commits, deletes and damage marks. It must be possible to write it
-    /// even if the disk is full, so it may use the ballast's space.
+    /// Metadata, such as rows, commits, deletes and damage marks. These writes must succeed even on
+    /// a full disk, so they may use the ballast's space.
     Upkeep,
 }
 

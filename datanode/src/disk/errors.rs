@@ -22,7 +22,7 @@ pub enum StartError {
     Identity { path: PathBuf, source: IdentityError },
     #[error("{}: the disk holds containers, but its file `identity` is missing", _0.display())]
     NoIdentity(PathBuf),
-    #[error("{}: the disk belongs to {owner}, the others to {others}", path.display())]
+    #[error("{}: this disk belongs to {owner}, but the other disks belong to {others}", path.display())]
     ForeignDisk { path: PathBuf, owner: String, others: String },
     #[error("{}: nothing is mounted at {}, which is listed in /etc/fstab", path.display(), mount_point.display())]
     NotMounted { path: PathBuf, mount_point: PathBuf },

@@ -8,7 +8,7 @@ use std::path::Path;
 use rustix::fs::{FlockOperation, flock};
 use types::{ClusterId, DatanodeId};
 
-/// Version of the file's format. Raised when earlier releases can no longer read it.
+/// Version of the file's format. Incremented when earlier releases can no longer read it.
 const FORMAT: u32 = 1;
 const FILE: &str = "identity";
 const TITLE: &str = "trioxide datanode disk";

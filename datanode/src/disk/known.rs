@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use super::identity::{IdentityError, load_text, store_text};
 
-/// Version of the file's format. Raised when earlier releases can no longer read it.
+/// Version of the file's format. Incremented when earlier releases can no longer read it.
 const FORMAT: u32 = 1;
 const TITLE: &str = "trioxide datanode disks";
 

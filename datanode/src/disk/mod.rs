@@ -247,7 +247,7 @@ impl Disk {
         self.failure().map_or(Ok(()), |why| Err(DiskError::Failed(why)))
     }
 
-    /// Takes the disk out of service. If it already is, the first reason is kept.
+    /// Takes the disk out of service. Only the first failure reason is kept.
     pub(crate) fn fail(&self, why: String) -> DiskError {
         let mut failed = self.failed.write();
         if failed.is_none() {
@@ -257,8 +257,8 @@ impl Disk {
         DiskError::Failed(failed.get_or_insert(why).clone())
     }
 
-    /// Converts the error of a file operation. Takes the disk out of service, unless only space or
-    /// file descriptors have run out.
+    /// Converts the error of a file operation. Takes the disk out of service, unless the error is
+    /// just a lack of space or file descriptors.
     pub(crate) fn fails(&self, what: &str, error: &io::Error) -> DiskError {
         if is_full(error) {
             self.is_full()
@@ -283,8 +283,8 @@ impl Disk {
         self.fail(fault.0)
     }
 
-    /// Runs work that changes files and memory together. If it panics, the two may differ, so this
-    /// disk is taken out of service. The other disks are not affected.
+    /// Runs an operation that changes both files and in-memory state. A panic could leave them
+    /// inconsistent, so it takes this disk out of service. Other disks are not affected.
     pub(crate) fn contain<T>(
         &self,
         what: &str,

@@ -1,6 +1,6 @@
 //! Limits the number of open container files.
 //!
-//! The disks may hold more containers than the process may have open files, so files that have not
+//! The disks may hold more containers than the process's open file limit, so files that have not
 //! been used recently are closed. A file with unsynced bytes stays open: once it is closed, an
 //! error in the kernel's writeback might go unnoticed.
 
@@ -18,7 +18,7 @@ use super::disk_io::is_too_many_files;
 #[derive(Debug)]
 pub(crate) struct OpenFiles {
     max: usize,
-    /// Slots in the order in which their files were opened or last found in use.
+    /// Eviction queue, ordered by when each file was opened or last seen in use.
     queue: Mutex<VecDeque<Weak<Slot>>>,
 }
 

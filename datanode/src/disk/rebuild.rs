@@ -70,8 +70,9 @@ pub(super) fn rebuild(root: &Path) -> Result<Rebuilt, StartError> {
     {
         let index = Index::open(&making, CACHE_BYTES, &Arc::default())
             .map_err(|error| of_disk(error.into()))?;
-        // If a missing file has come back, merge its replacement into it before the rebuild.
-        // At the next start, the merge would add records that the new index does not know.
+        // If a missing file has been restored, merge its replacement into it before the rebuild. If
+        // the merge waited until the next start, it would add records that are not in the new
+        // index.
         combine(&root.join(CONTAINERS)).map_err(io_error("restoring files in", root))?;
         let paths = container_files(root)?;
         // Scan all files first, because a record in one file may prove that blocks in another one

@@ -1,10 +1,10 @@
 //! Replacements for missing container files.
 //!
-//! If a container's file is missing at startup, the container continues with a new file, its
-//! replacement. If an operator later moves the missing file back, this overwrites the replacement.
-//! To survive this, the replacement has a second hard link, `<id>.replacement`. The next start
-//! copies the records from there into the restored file. The positions of the records do not
-//! overlap (see `Container::without_file`).
+//! If a container's file is missing at startup, the container gets a new, replacement file. An
+//! operator who later moves the original file back overwrites the replacement's directory entry, so
+//! the replacement has a second hard link, `<id>.replacement`. At the next start, its records are
+//! copied into the restored file. The two files never use the same record positions (see
+//! `Container::without_file`).
 
 use std::fs::{self, File};
 use std::io;
@@ -80,7 +80,7 @@ fn copy_records(from: &File, to: &File) -> io::Result<()> {
         match seek(from, SeekFrom::Data(at)) {
             Ok(data) => at = data,
             Err(Errno::NXIO) => break,
-            // The file system cannot report holes, so read their zeros.
+            // The file system cannot report holes, so read through them as zeros.
             Err(_) => {}
         }
         let window = read(from, WINDOW.min(length.saturating_sub(at)) as usize, at)?;

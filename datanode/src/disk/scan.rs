@@ -146,7 +146,7 @@ fn next_candidate(file: &File, mut at: u64, length: u64) -> io::Result<Option<u6
         match seek(file, SeekFrom::Data(at)) {
             Ok(data) => at = at.max(data / RECORD_ALIGN * RECORD_ALIGN),
             Err(rustix::io::Errno::NXIO) => return Ok(None),
-            // The file system cannot report holes, so read their zeros.
+            // The file system cannot report holes, so read through them as zeros.
             Err(_) => {}
         }
         let window = read(file, WINDOW.min(length - at) as usize, at)?;

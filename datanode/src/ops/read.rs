@@ -195,8 +195,7 @@ impl Reading {
         let (slice, bytes) = match self.ahead.take() {
             Some(ahead) => {
                 let slice = self.slice(self.at, DISK_SLICE)?;
-                // Start the next read before waiting for this one, so that the disk is never idle
-                // in between.
+                // Start the next read before waiting for the current one, to keep the disk busy.
                 let next = self.begin_ahead(slice);
                 let bytes =
                     ahead.await.unwrap_or_else(|error| Err(ReadFault::Ended(error.to_string())));
@@ -237,7 +236,7 @@ impl Reading {
         // bytes to return.
         assert!(
             from < to && to <= slice.length,
-            "bytes {from} to {to} of a slice of {}",
+            "invalid range {from}..{to} in a slice of {} bytes",
             slice.length
         );
         self.at = slice.start + to;

@@ -138,7 +138,7 @@ async fn complete(
 enum Compared {
     /// The replica now lists every committed block.
     Complete,
-    /// The replica now lists every block of the source, but the source may lack some itself.
+    /// The replica now lists every block of the source, but the source may itself be incomplete.
     Partial,
 }
 
@@ -164,7 +164,7 @@ async fn compare(
     }
     let row = container.row();
     if row.expected_blocks.is_some_and(|expected| row.blocks >= expected) {
-        info!(container = %container.id, "replica is complete after comparing it with several incomplete ones");
+        info!(container = %container.id, "replica is complete after merging the block lists of several incomplete replicas");
         set_compared(datanode, container, row.state, row.commit_index).await?;
         return Ok(());
     }

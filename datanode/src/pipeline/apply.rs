@@ -132,7 +132,7 @@ impl<'a> Plan<'a> {
         };
         let positions = self.container.append(need, &self.records)?;
         // `append` writes all records or fails. The rows below refer to their records by index.
-        assert_eq!(positions.len(), self.records.len(), "each record has its place");
+        assert_eq!(positions.len(), self.records.len(), "each record must have a position");
         for (record, row) in self.rows.values_mut().filter_map(|row| Some((row.inline?, row))) {
             let layout = self.records[record].0.layout(positions[record]);
             // `decide_put` accepts content only if its length matches the block's length. A reader
@@ -140,7 +140,7 @@ impl<'a> Plan<'a> {
             assert_eq!(
                 u64::from(layout.payload),
                 row.after.length,
-                "stored content is as long as its block"
+                "inline content must match the block's length"
             );
             row.after.extents = vec![Extent {
                 record: layout.at,

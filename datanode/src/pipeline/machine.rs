@@ -112,9 +112,9 @@ impl PipelineMachine {
     }
 
     pub(crate) fn flush_to(&self, progress: Vec<u8>, index: u64) -> Result<(), DiskError> {
-        // Hold the lock until the row is stored. Concurrent flushes can get here out of order.
-        // Older progress must never replace newer progress, because the log may already have been
-        // purged up to the newer position.
+        // Hold the lock until the row is stored. Concurrent flushes can reach this point out of
+        // order. Older progress must never replace newer progress, because the log may already have
+        // been purged up to the newer position.
         let mut stored = self.row.lock();
         let row = if index < stored.index {
             stored.clone()

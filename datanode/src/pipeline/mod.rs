@@ -115,7 +115,7 @@ pub(crate) enum PipelineError {
     NoDisk,
     #[error("the pipeline is stopped because its disk cannot apply the entries in its log")]
     Stopped,
-    #[error("a task ended: {0}")]
+    #[error("a task ended unexpectedly: {0}")]
     Ended(String),
 }
 
@@ -145,7 +145,7 @@ impl Pipelines {
         }
     }
 
-    /// Returns whether the pipelines from before the restart are running again. Until then, a
+    /// Returns whether the pipelines recorded on the disks have been started. Until then, a
     /// pipeline that is not found may just not have started yet.
     pub(crate) fn is_loaded(&self) -> bool {
         self.is_loaded.load(Ordering::Acquire)
@@ -455,13 +455,13 @@ impl Pipelines {
     }
 }
 
-/// Transfers leadership to another member when this one can no longer store blocks. A leader must
-/// be able to store the blocks that it commits.
+/// Transfers leadership to another member when the local member can no longer store blocks. A
+/// leader must be able to store the blocks that it commits.
 async fn hand_over(pipeline: &Pipeline) {
     match pipeline.group.hand_over(Instant::now() + HAND_OVER_TIMEOUT).await {
         Ok(None) => {}
         Ok(Some(to)) => info!(pipeline = %pipeline.id, %to, "transferred leadership"),
-        // The other members elect a new leader when they no longer hear from this one.
+        // The other members will elect a new leader once this member's heartbeats stop.
         Err(error) => warn!(pipeline = %pipeline.id, %error, "cannot transfer leadership"),
     }
 }

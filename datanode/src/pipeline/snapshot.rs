@@ -2,8 +2,8 @@
 //! list of the committed blocks, and fetches their data itself.
 //!
 //! For a closed container, a snapshot contains only the final state, not the blocks. If a member's
-//! replica is incomplete, the member only quasi-closes it, and the SCM has it replaced. The size of
-//! a snapshot therefore depends on the open containers, not on the age of the pipeline.
+//! replica is incomplete, the member only quasi-closes it, and the SCM replaces it. The size of a
+//! snapshot therefore depends on the open containers, not on the age of the pipeline.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -210,7 +210,7 @@ struct TakeOver {
 }
 
 impl TakeOver {
-    /// Takes the next blocks, in order.
+    /// Processes the next blocks of the snapshot, which arrive in ascending order.
     fn take(&mut self, blocks: Vec<FrameBlock>) -> Result<(), DiskError> {
         let Some(last) = blocks.last().map(|block| block.local) else { return Ok(()) };
         let blocks = blocks.into_iter().map(|block| (block.local, block)).collect();

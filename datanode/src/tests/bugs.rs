@@ -14,7 +14,7 @@ fn a_panic_in_the_middle_of_a_change_takes_the_disk_out_of_service() {
     let container = disk.container();
     let change = || {
         let _lock = container.lock_rows();
-        panic!("planted by a test");
+        panic!("injected by a test");
     };
     assert!(catch_unwind(AssertUnwindSafe(change)).is_err());
     assert!(disk.store.disks[0].failure().is_some_and(|why| why.contains("panicked")));
@@ -35,5 +35,5 @@ fn a_late_flush_does_not_move_the_stored_progress_back() {
         disk.machine.flush_to(Vec::new(), index).expect("flushes");
     }
     let groups = disk.store.disks[0].index.groups().expect("reads");
-    assert_eq!(groups[&PIPELINE].index, 2, "the log may have been purged up to there");
+    assert_eq!(groups[&PIPELINE].index, 2, "the stored log index must not decrease");
 }

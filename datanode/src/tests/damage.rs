@@ -49,7 +49,7 @@ async fn a_flipped_bit_is_an_error_only_for_its_own_block() {
     assert_eq!(
         node.read(1, 4999, 1).await,
         Err("rejected: Damaged".to_owned()),
-        "a chunk is verified whole"
+        "chunks are verified in full"
     );
     // Good chunks before the damage may be returned, but never wrong ones.
     assert!(node.read(2, 0, 3_000_000).await.is_err());
@@ -219,7 +219,7 @@ async fn a_member_whose_disk_fails_leaves_its_group_and_neither_flush_nor_snapsh
     let (_, mut source) = pipeline.machine.snapshot().expect("no fault");
     assert!(source.next_frame().is_err());
     let _ = pipeline.group.compact().await;
-    until("it has left its group", async || {
+    until("the datanode has left the Raft group", async || {
         node.datanode.inner().pipelines.get(PIPELINE).is_none()
     })
     .await;
@@ -286,7 +286,7 @@ async fn a_block_that_stays_unreadable_counts_as_damaged_until_it_can_be_read() 
     disk.io.faults.every(Step::Read, EIO);
     assert!(node.read(1, 0, 5000).await.is_err());
     let hurry = || node.datanode.services().wake(crate::FETCH_SERVICE);
-    until("it counts as damaged", async || {
+    until("the block is reported as damaged", async || {
         hurry();
         damaged(&node) == 1
     })
@@ -316,7 +316,7 @@ pub(super) async fn three_with_blocks(
     }
     for node in &nodes {
         let report = || world.scm.report(node.id, CONTAINER);
-        until("it holds all", async || {
+        until("the datanode has all blocks", async || {
             report().is_some_and(|report| (report.blocks, report.missing_blocks) == (3, 0))
         })
         .await;
@@ -327,7 +327,7 @@ pub(super) async fn three_with_blocks(
 /// Waits until each datanode can read all blocks from its own disk again.
 async fn until_repaired(nodes: &[Node; 3], length: usize) {
     for node in nodes {
-        until("all blocks are whole", async || {
+        until("all blocks are intact", async || {
             node.datanode.services().wake(crate::FETCH_SERVICE);
             for local in 0..3 {
                 if node.read(local, 0, length as u64).await != Ok(content(local, length).to_vec()) {
@@ -396,7 +396,7 @@ async fn a_closed_replica_is_repaired_from_those_that_the_scm_names() {
     }
     let state = |node: &Node| world.scm.report(node.id, CONTAINER).map(|report| report.state);
     for node in &nodes {
-        until("it is closed", async || state(node) == Some(ReplicaState::Closed)).await;
+        until("the container is closed", async || state(node) == Some(ReplicaState::Closed)).await;
     }
     for node in &nodes {
         world.scm.order(node.id, Order::DestroyPipeline { pipeline: PIPELINE });
@@ -441,7 +441,7 @@ async fn a_rebuilt_replica_that_lacks_a_block_reports_it_and_gets_it_from_anothe
     }
     let report = |node: &Node| world.scm.report(node.id, CONTAINER).expect("reported");
     for node in &nodes {
-        until("it is closed", async || report(node).state == ReplicaState::Closed).await;
+        until("the container is closed", async || report(node).state == ReplicaState::Closed).await;
     }
     let [first, second, third] = nodes;
     let (home, path) = (first.dir.clone(), first.data_file());
@@ -451,14 +451,15 @@ async fn a_rebuilt_replica_that_lacks_a_block_reports_it_and_gets_it_from_anothe
     assert_eq!((rebuilt.blocks, rebuilt.lacking), (2, vec![CONTAINER]));
     let first = world.start("dn1", &home).await;
     assert!(first.read(1, 0, 5000).await.is_err());
-    until("it does not count as whole", async || report(&first).missing_blocks == 1).await;
+    until("the replica is reported as incomplete", async || report(&first).missing_blocks == 1)
+        .await;
     let sources = vec![second.replica(), third.replica()];
     world.scm.order(first.id, Order::ReplicateContainer { container: CONTAINER, sources });
-    until("it has the block again", async || {
+    until("the block is restored", async || {
         first.read(1, 0, 5000).await == Ok(content(1, 5000).to_vec())
     })
     .await;
-    until("it is whole", async || {
+    until("the replica is complete", async || {
         let report = report(&first);
         (report.state, report.blocks, report.missing_blocks) == (ReplicaState::Closed, 3, 0)
     })
@@ -491,11 +492,14 @@ async fn the_only_replica_stays_in_use_without_the_blocks_that_a_rebuilt_index_l
     world
         .scm
         .order(node.id, Order::CloseContainer { container: CONTAINER, pipeline: Some(PIPELINE) });
-    until("it is closed", async || report() == Some((ReplicaState::Closed, 3))).await;
+    until("the container is closed", async || report() == Some((ReplicaState::Closed, 3))).await;
     world
         .scm
         .order(node.id, Order::DeleteBlocks { transaction: 1, blocks: vec![block(0), block(2)] });
     until("the blocks are deleted", async || world.scm.has_deleted(1)).await;
-    until("it does not count as empty", async || report() == Some((ReplicaState::Closed, 1))).await;
+    until("the replica is not reported as empty", async || {
+        report() == Some((ReplicaState::Closed, 1))
+    })
+    .await;
     node.stop().await;
 }

@@ -95,7 +95,7 @@ async fn a_closed_container_refuses_new_blocks_and_keeps_its_own() {
     world
         .scm
         .order(node.id, Order::CloseContainer { container: CONTAINER, pipeline: Some(PIPELINE) });
-    until("it is closed", async || {
+    until("the container is closed", async || {
         world
             .scm
             .report(node.id, CONTAINER)
@@ -113,7 +113,7 @@ async fn a_closed_container_refuses_new_blocks_and_keeps_its_own() {
     assert!(!node.data_file().exists());
     node.stop().await;
     let node = world.start("dn1", dir.path()).await;
-    assert!(node.datanode.inner().store.get(CONTAINER).is_none(), "and stays gone");
+    assert!(node.datanode.inner().store.get(CONTAINER).is_none(), "the container stays deleted");
     node.stop().await;
 }
 
@@ -137,7 +137,7 @@ async fn a_full_disk_refuses_writes_and_still_reads_and_deletes() {
         checksums: ChunkChecksums::compute(&bytes),
         content: PutContent::Inline(bytes.clone()),
     };
-    until("the pipeline leads again", async || {
+    until("the pipeline has a leader again", async || {
         world.scm.pipelines(node.id).iter().any(|pipeline| pipeline.is_leader)
     })
     .await;

@@ -60,7 +60,7 @@ fn an_empty_folder_becomes_a_disk_only_while_no_disk_is_missing() {
         assert_eq!(
             (store.disks.len(), store.unusable.len()),
             (1, 1),
-            "the folder does not become a disk, not even at the second start"
+            "the directory is not initialized as a disk, even at the second start"
         );
         assert!(store.unusable[0].1.contains("trioxide repair disk"), "{:?}", store.unusable);
     }
@@ -72,7 +72,8 @@ fn an_empty_folder_becomes_a_disk_only_while_no_disk_is_missing() {
         matches!(open(dir.path(), &disks[1..]), Err(StartError::MissingDisk { .. })),
         "no other disk is left"
     );
-    prepare_disk(&disks[1], &SeededEntropy::new(4)).expect("an operator says that it is new");
+    prepare_disk(&disks[1], &SeededEntropy::new(4))
+        .expect("an operator confirms that the disk is new");
     assert!(matches!(
         prepare_disk(&disks[1], &SeededEntropy::new(5)),
         Err(StartError::NotEmpty(_))

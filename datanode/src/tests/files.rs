@@ -28,7 +28,7 @@ async fn idle_files_are_closed_and_opened_again_when_they_are_needed() {
         container
     });
     let made: Vec<_> = made.collect();
-    assert_eq!(open_under(dir.path()), 20, "none is closed before it is synced");
+    assert_eq!(open_under(dir.path()), 20, "no file is closed before it is synced");
     disk.machine.flush_to(Vec::new(), 0).expect("flushes");
     for container in &made {
         assert!(container.file().expect("opens").metadata().expect("open").len() > 4096);

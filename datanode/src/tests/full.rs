@@ -103,12 +103,12 @@ async fn a_full_disk_can_flush_delete_and_start_with_the_help_of_its_ballast() {
     until_released(&disk);
     assert!(
         matches!(disk.try_apply(2, &log[1]), Err(DiskError::Full)),
-        "its bytes are left to the log"
+        "the entry is not applied, so its data stays in the log"
     );
     assert!(!ballast.exists());
     let served = &disk.store.disks[0];
-    assert_eq!(served.space().remaining, 0, "it is reported as full");
-    assert!(matches!(served.check_space(1), Err(DiskError::Full)), "and accepts no blocks");
+    assert_eq!(served.space().remaining, 0, "the disk is reported as full");
+    assert!(matches!(served.check_space(1), Err(DiskError::Full)), "a full disk accepts no blocks");
     served.io.ballast.restore();
     assert!(ballast.exists() && served.check_space(1).is_ok(), "the ballast is restored");
     until_released(&disk);
@@ -206,7 +206,8 @@ async fn an_acknowledged_small_block_survives_the_loss_of_the_only_datanode_with
         .await
         .expect("written");
     for node in &nodes {
-        until("it has the first block", async || node.read(1, 0, 5000).await.is_ok()).await;
+        until("the datanode has the first block", async || node.read(1, 0, 5000).await.is_ok())
+            .await;
     }
     let leads = |node: &Node| {
         node.datanode
@@ -215,7 +216,7 @@ async fn an_acknowledged_small_block_survives_the_loss_of_the_only_datanode_with
             .get(PIPELINE)
             .is_some_and(|pipeline| pipeline.group.is_leader())
     };
-    let leader = nodes.iter().position(leads).expect("one leads");
+    let leader = nodes.iter().position(leads).expect("there is a leader");
     let leader = nodes.remove(leader);
     nodes.iter().for_each(fill);
     let all = [&leader, &nodes[0], &nodes[1]];
@@ -234,11 +235,11 @@ async fn an_acknowledged_small_block_survives_the_loss_of_the_only_datanode_with
     leader.stop().await;
     nodes.iter().for_each(free);
     for node in &nodes {
-        until("it has the second block", async || {
+        until("the datanode has the second block", async || {
             node.read(2, 0, 5000).await == Ok(content(2, 5000).to_vec())
         })
         .await;
-        until("it counts", async || {
+        until("the replica is reported as complete", async || {
             world
                 .scm
                 .report(node.id, CONTAINER)
@@ -262,7 +263,7 @@ async fn a_pipeline_that_stopped_for_lack_of_space_resumes_when_there_is_some() 
     store.disks[0].io.faults.every(Step::Write, ENOSPC);
     assert!(write(&world.client(), &[&node], 2, &content(2, 5000)).await.is_err());
     assert_eq!(node.read(1, 0, 5000).await, Ok(content(1, 5000).to_vec()), "it can be read");
-    until("it has stopped", async || {
+    until("the pipeline has stopped", async || {
         node.datanode
             .inner()
             .pipelines
@@ -273,12 +274,12 @@ async fn a_pipeline_that_stopped_for_lack_of_space_resumes_when_there_is_some() 
     // If the pipeline were removed now, data that only its log holds would be lost.
     assert!(node.datanode.inner().pipelines.destroy(PIPELINE).await.is_err());
     store.disks[0].io.faults.clear();
-    until("it resumes with the committed blocks", async || {
+    until("the pipeline resumes with the committed blocks", async || {
         node.read(2, 0, 5000).await.is_ok_and(|bytes| bytes == content(2, 5000))
     })
     .await;
     assert_eq!(node.read(1, 0, 5000).await, Ok(content(1, 5000).to_vec()));
-    until("it takes blocks", async || {
+    until("the pipeline accepts blocks", async || {
         write(&world.client(), &[&node], 3, &content(3, 5000)).await.is_ok()
     })
     .await;

@@ -31,7 +31,7 @@ async fn close(nodes: &[&Node]) {
     let order = Order::CloseContainer { container: CONTAINER, pipeline: Some(PIPELINE) };
     nodes.iter().for_each(|node| node.world.scm.repeat(node.id, order.clone()));
     for node in nodes {
-        until("it is closed", async || {
+        until("the container is closed", async || {
             reported(node).is_some_and(|(state, ..)| state == ReplicaState::Closed)
         })
         .await;
@@ -42,7 +42,7 @@ async fn close(nodes: &[&Node]) {
 /// all of them intact. Then reads the blocks.
 async fn until_whole(node: &Node, state: ReplicaState, blocks: &[(u64, usize)]) {
     let whole = Some((state, blocks.len() as u64, 0, 0));
-    until("the replica is whole", async || {
+    until("the replica is complete", async || {
         node.datanode.services().wake(crate::FETCH_SERVICE);
         reported(node) == whole
     })

@@ -522,8 +522,8 @@ async fn known_histories_keep_exactly_the_acknowledged_blocks() {
     }
 }
 
-/// Returns the number of cases. The default is enough for every change; set `PROPTEST_CASES` for a
-/// longer run.
+/// Returns the number of cases. The default is enough for routine test runs; set `PROPTEST_CASES`
+/// for a longer run.
 fn cases() -> u32 {
     std::env::var("PROPTEST_CASES").ok().and_then(|cases| cases.parse().ok()).unwrap_or(40)
 }

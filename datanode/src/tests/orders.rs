@@ -23,8 +23,10 @@ async fn orders_without_effect_cause_no_additional_heartbeats() {
     write(&world.client(), &nodes.each_ref(), 1, &content(1, 5000)).await.expect("written");
     let report = |node: &Node| world.scm.report(node.id, CONTAINER);
     for node in &nodes {
-        until("it has the block", async || report(node).is_some_and(|report| report.blocks == 1))
-            .await;
+        until("the datanode has the block", async || {
+            report(node).is_some_and(|report| report.blocks == 1)
+        })
+        .await;
         let follows = node
             .datanode
             .inner()
@@ -40,7 +42,7 @@ async fn orders_without_effect_cause_no_additional_heartbeats() {
     }
     for node in &nodes {
         world.scm.order(node.id, Order::DestroyPipeline { pipeline: PIPELINE });
-        until("it has quasi-closed its replica", async || {
+        until("the replica is quasi-closed", async || {
             report(node).is_some_and(|report| report.state == ReplicaState::QuasiClosed)
         })
         .await;
@@ -63,7 +65,7 @@ async fn orders_without_effect_cause_no_additional_heartbeats() {
     }
     for (node, other) in [(&nodes[0], &nodes[1]), (&nodes[1], &nodes[0])] {
         let container = node.datanode.inner().store.get(CONTAINER).expect("there");
-        until("it was compared", async || {
+        until("the replica was compared", async || {
             container.was_compared(&[other.replica()], Duration::MAX)
         })
         .await;
@@ -76,7 +78,7 @@ async fn orders_without_effect_cause_no_additional_heartbeats() {
             .assert_regular_heartbeats(node.id, tokio::time::sleep(Duration::from_millis(300)))
             .await;
     }
-    assert_eq!(lengths(), before, "they are not compared repeatedly");
+    assert_eq!(lengths(), before, "the replicas are not compared repeatedly");
     for node in nodes {
         node.stop().await;
     }

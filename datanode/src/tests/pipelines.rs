@@ -42,7 +42,7 @@ async fn every_replica_gets_every_block() {
         write(&client, &nodes.each_ref(), local, &content(local, size)).await.expect("written");
     }
     for node in &nodes {
-        until("it holds all", async || holds(node, 4)).await;
+        until("the datanode has all blocks", async || holds(node, 4)).await;
         for (local, size) in (0..).zip(sizes) {
             assert_eq!(
                 node.read(local, 0, size as u64).await,
@@ -89,7 +89,7 @@ async fn a_follower_names_the_leader_that_accepts_blocks() {
     let leader = nodes.iter().find(|node| {
         node.datanode.inner().pipelines.get(PIPELINE).is_some_and(|one| one.group.is_leader())
     });
-    let leader = leader.expect("one leads").endpoint.clone();
+    let leader = leader.expect("there is a leader").endpoint.clone();
     assert_eq!(hints, [leader.clone(), leader]);
     stop(nodes).await;
 }
@@ -103,12 +103,12 @@ async fn a_replica_that_missed_the_bytes_fetches_them_before_it_counts_as_comple
     let follower = nodes.iter().position(|node| {
         !node.datanode.inner().pipelines.get(PIPELINE).is_some_and(|one| one.group.is_leader())
     });
-    let follower = &nodes[follower.expect("two follow")];
+    let follower = &nodes[follower.expect("there are two followers")];
     // The follower still receives log entries, but clients cannot send bytes to it.
     world.peers.detach(&follower.endpoint);
     let bytes = content(1, 2_000_000);
     write(&client, &nodes.each_ref(), 1, &bytes).await.expect("two of three");
-    until("it is fetched", async || holds(follower, 1)).await;
+    until("the block is fetched", async || holds(follower, 1)).await;
     assert_eq!(follower.read(1, 0, 2_000_000).await, Ok(bytes.to_vec()));
     stop(nodes).await;
 }
@@ -120,8 +120,10 @@ async fn blocks_that_nobody_has_do_not_keep_others_from_being_fetched() {
     let nodes = three(&world, &dir).await;
     let pipeline_of =
         |node: &Node| node.datanode.inner().pipelines.get(PIPELINE).expect("a member");
-    let follower =
-        nodes.iter().find(|node| !pipeline_of(node).group.is_leader()).expect("two follow");
+    let follower = nodes
+        .iter()
+        .find(|node| !pipeline_of(node).group.is_leader())
+        .expect("there are two followers");
     let pipeline = pipeline_of(follower);
     // More blocks than one pass tries to fetch.
     for local in 0..300 {
@@ -139,7 +141,7 @@ async fn blocks_that_nobody_has_do_not_keep_others_from_being_fetched() {
     write(&world.client(), &nodes.each_ref(), 1000, &content(1000, 200_000))
         .await
         .expect("written by the others");
-    until("it is fetched", async || {
+    until("the block is fetched", async || {
         follower.datanode.services().wake(crate::FETCH_SERVICE);
         follower.read(1000, 0, 200_000).await.is_ok_and(|bytes| bytes == content(1000, 200_000))
     })
@@ -157,7 +159,7 @@ async fn a_read_continues_with_another_replica_in_the_middle_of_a_block() {
     let bytes = content(1, 6_000_000);
     write(&client, &nodes.each_ref(), 1, &bytes).await.expect("written");
     for node in &nodes {
-        until("it holds it", async || holds(node, 1)).await;
+        until("the datanode has the block", async || holds(node, 1)).await;
     }
     // The first replica is damaged near the end, and the second one is unreachable.
     let path = nodes[0].data_file();
@@ -190,7 +192,7 @@ async fn writes_continue_when_the_leader_dies_and_it_catches_up_after_its_restar
     let leader = nodes.iter().position(|node| {
         node.datanode.inner().pipelines.get(PIPELINE).is_some_and(|one| one.group.is_leader())
     });
-    let dead = nodes.remove(leader.expect("one leads"));
+    let dead = nodes.remove(leader.expect("there is a leader"));
     let (name, home) =
         (dead.endpoint.0.split(':').next().expect("a name").to_owned(), dir.path().join("again"));
     dead.kill(&home).await;
@@ -204,7 +206,7 @@ async fn writes_continue_when_the_leader_dies_and_it_catches_up_after_its_restar
         assert_eq!(writer.finish().await.expect("a majority is left"), size as u64);
     }
     let back = world.start(&name, &home).await;
-    until("it holds all three", async || holds(&back, 3)).await;
+    until("the datanode has all three blocks", async || holds(&back, 3)).await;
     assert_eq!(back.read(1, 0, 1000).await, Ok(content(1, 1000).to_vec()));
     assert_eq!(back.read(3, 0, 3_000_000).await, Ok(content(3, 3_000_000).to_vec()));
     nodes.push(back);
@@ -221,7 +223,7 @@ async fn a_leader_that_is_cut_off_from_its_peers_delays_writes_only_until_the_ne
     let leads = |node: &&Node| {
         node.datanode.inner().pipelines.get(PIPELINE).is_some_and(|one| one.group.is_leader())
     };
-    let leader = nodes.iter().find(leads).expect("one leads");
+    let leader = nodes.iter().find(leads).expect("there is a leader");
     world.network.isolate(&leader.rpc_endpoint);
     let began = std::time::Instant::now();
     for (local, size) in [(2, 1000), (3, 1_000_000)] {
@@ -238,7 +240,7 @@ async fn a_leader_that_is_cut_off_from_its_peers_delays_writes_only_until_the_ne
     assert!(began.elapsed() < std::time::Duration::from_secs(5), "{:?}", began.elapsed());
     world.network.heal();
     for node in &nodes {
-        until("it holds all three", async || holds(node, 3)).await;
+        until("the datanode has all three blocks", async || holds(node, 3)).await;
     }
     stop(nodes).await;
 }
@@ -251,7 +253,7 @@ async fn ending_a_pipeline_leaves_quasi_closed_replicas_and_no_log() {
     let client = world.client();
     write(&client, &nodes.each_ref(), 1, &content(1, 1000)).await.expect("written");
     for node in &nodes {
-        until("it holds it", async || holds(node, 1)).await;
+        until("the datanode has the block", async || holds(node, 1)).await;
     }
     for node in &nodes {
         world.scm.order(node.id, Order::DestroyPipeline { pipeline: PIPELINE });
@@ -293,7 +295,7 @@ async fn a_datanode_fetches_a_whole_container_and_keeps_it() {
         .scm
         .order(source.id, Order::CloseContainer { container: CONTAINER, pipeline: Some(PIPELINE) });
     let state = |node: &Node| world.scm.report(node.id, CONTAINER).map(|report| report.state);
-    until("it is closed", async || state(&source) == Some(ReplicaState::Closed)).await;
+    until("the container is closed", async || state(&source) == Some(ReplicaState::Closed)).await;
     let copy = world.start("dn2", &dir.path().join("2")).await;
     let nowhere =
         Replica { datanode: types::DatanodeId(99), endpoint: types::Endpoint("nowhere:1".into()) };
@@ -341,8 +343,8 @@ async fn a_member_that_needs_purged_entries_gets_a_snapshot_and_fetches_the_byte
     let away = nodes.iter().position(|node| {
         !node.datanode.inner().pipelines.get(PIPELINE).is_some_and(|one| one.group.is_leader())
     });
-    let away = nodes.remove(away.expect("two follow"));
-    until("it holds it", async || holds(&away, 1)).await;
+    let away = nodes.remove(away.expect("there are two followers"));
+    until("the datanode has the block", async || holds(&away, 1)).await;
     let (name, home) =
         (away.endpoint.0.split(':').next().expect("a name").to_owned(), away.dir.clone());
     away.stop().await;
@@ -364,7 +366,7 @@ async fn a_member_that_needs_purged_entries_gets_a_snapshot_and_fetches_the_byte
         .await;
     }
     let back = world.start(&name, &home).await;
-    until("it holds all", async || holds(&back, 29)).await;
+    until("the datanode has all blocks", async || holds(&back, 29)).await;
     for local in 1..30 {
         let size = if local % 10 == 0 { 400_000 } else { 1000 };
         assert_eq!(

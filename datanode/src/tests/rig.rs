@@ -231,7 +231,7 @@ impl Scm for TestScm {
     }
 }
 
-/// Datanodes of one process by their endpoints. All others are unreachable.
+/// In-process datanodes by endpoint. All other endpoints are unreachable.
 #[derive(Debug, Clone, Default)]
 pub(super) struct LocalPeers(Arc<Mutex<BTreeMap<Endpoint, Arc<Datanode>>>>);
 

@@ -75,5 +75,8 @@ async fn a_snapshot_from_a_replica_that_lacks_blocks_deletes_none() {
     }
     sink.finish(Progress::default()).expect("installs");
     assert_eq!(to.read(2).await.expect("reads").as_deref(), Some(&content(2, 3000)[..]));
-    assert!(to.container().row().lacks_blocks, "it may lack blocks that only the source has lost");
+    assert!(
+        to.container().row().lacks_blocks,
+        "the receiver inherits `lacks_blocks` from the source"
+    );
 }

@@ -38,7 +38,10 @@ fn wrong_tokens(access: Access) -> Vec<(&'static str, Bytes)> {
         ("sealed by another cluster", good.seal(&TokenKey::new(1, [6; 32]))),
         ("sealed with an unknown key", good.seal(&TokenKey::new(2, [5; 32]))),
         ("expired", BlockToken { expires: NOW, ..good.clone() }.seal(&key())),
-        ("for the other access", BlockToken { access: other_access, ..good.clone() }.seal(&key())),
+        (
+            "for the wrong access type",
+            BlockToken { access: other_access, ..good.clone() }.seal(&key()),
+        ),
         (
             "for another block",
             BlockToken { target: Target::Block(block(2)), ..good.clone() }.seal(&key()),
@@ -182,7 +185,7 @@ async fn bytes_that_do_not_match_their_checksums_are_not_committed() {
     node.datanode.put(&node.replica(), cx(), good.clone()).await.expect("good");
     // Repeating the same put succeeds. A put with the same block number but different content is
     // refused.
-    node.datanode.put(&node.replica(), cx(), good.clone()).await.expect("done before");
+    node.datanode.put(&node.replica(), cx(), good.clone()).await.expect("a repeated put succeeds");
     let other = content(2, 1000);
     let put = PutBlock {
         checksums: ChunkChecksums::compute(&other),

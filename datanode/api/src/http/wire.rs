@@ -239,7 +239,7 @@ impl ChunkChecksums {
     }
 }
 
-/// Kind of a response's body, from the `trioxide-outcome` header. A response without this header
+/// Type of the response body, from the `trioxide-outcome` header. A response without this header
 /// does not come from a datanode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {

@@ -75,12 +75,12 @@ async fn the_stream_ends_with_an_error_if_no_replica_has_the_bytes() {
         .client()
         .read(vec![piece(0, SIZE as u64)], RequestId::from_u128(1))
         .await
-        .expect("it begins");
+        .expect("the read starts");
     let mut got = 0;
     let error = loop {
         match stream.try_next().await {
             Ok(Some(bytes)) => got += bytes.len(),
-            Ok(None) => panic!("a short read that looks whole"),
+            Ok(None) => panic!("a truncated read ended without an error"),
             Err(error) => break error,
         }
     };
@@ -115,7 +115,7 @@ async fn a_replica_that_failed_is_asked_last_the_next_time() {
     let client = fake.client();
     for _ in 0..3 {
         let stream = client.read(vec![piece(0, 10)], RequestId::from_u128(1)).await;
-        drop(stream.expect("another has it"));
+        drop(stream.expect("another replica has the block"));
     }
     let asked: Vec<u64> = fake.state().calls.iter().map(|(datanode, _)| datanode.0).collect();
     assert_eq!(asked, [1, 2, 2, 2]);

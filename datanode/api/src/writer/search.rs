@@ -2,8 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-/// If a replica does not respond within this time, another one is asked, too. The first one may be
-/// disconnected. If it is merely a leader with a slow disk, its late response is still accepted.
+/// If a replica does not respond within this time, it may be disconnected, so a hedged request goes
+/// to another replica. A late response is still accepted, in case the first replica is just a
+/// leader with a slow disk.
 const SILENT_AFTER: Duration = Duration::from_millis(500);
 /// Minimum and maximum pause between attempts during an election. The first pauses are short,
 /// because an election is fast if the old leader transfers its leadership.
@@ -12,7 +13,7 @@ const MAX_PAUSE: Duration = Duration::from_millis(250);
 /// Time within which an election normally ends. After that, the pauses grow, because each attempt
 /// may send the whole block.
 const ELECTED_WITHIN: Duration = Duration::from_secs(3);
-/// Minimum time that each replica has to respond, even if little time is left for the others.
+/// Minimum timeout per replica, even if that leaves little time for the others.
 pub(super) const PUT_TRY_MIN: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]

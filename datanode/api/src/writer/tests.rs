@@ -99,7 +99,7 @@ async fn without_a_majority_the_block_fails_and_its_bytes_can_be_sent_again() {
     let bytes = content(700_000);
     let failed = write(&fake, 3, &bytes).await.expect_err("one of three is not enough");
     assert!(matches!(failed.cause, BlockFailure::Write(_)), "{failed}");
-    let replay = replayed(failed).expect("it is short enough");
+    let replay = replayed(failed).expect("the block is small enough to replay");
     assert!(bytes.starts_with(&replay) && replay.len() >= 200_000);
     assert!(fake.state().committed.is_none());
 }
@@ -136,9 +136,12 @@ async fn a_put_is_retried_until_there_is_a_leader_and_times_out_if_there_is_none
         tokio::time::sleep(Duration::from_millis(200)).await;
         electing.state().leader = Some(DatanodeId(2));
     });
-    assert_eq!(write(&fake, 3, &content(10)).await.expect("elected meanwhile"), 10);
+    assert_eq!(
+        write(&fake, 3, &content(10)).await.expect("a leader is elected during the write"),
+        10
+    );
     let fake = Fake::default();
-    let failed = write(&fake, 3, &content(10)).await.expect_err("nobody leads");
+    let failed = write(&fake, 3, &content(10)).await.expect_err("no leader was elected");
     assert!(matches!(failed.cause, BlockFailure::NoLeader(_)));
     assert_eq!(replayed(failed), Some(content(10).to_vec()));
 }
@@ -161,12 +164,12 @@ async fn the_writer_does_not_wait_for_a_leader_that_was_cut_off_once_there_is_an
             while !data.is_empty() {
                 writer.push(&mut data).await.expect("two of three are enough");
             }
-            assert_eq!(writer.finish().await.expect("another leads"), size as u64);
+            assert_eq!(writer.finish().await.expect("another replica is the leader"), size as u64);
         }
         assert!(began.elapsed() < Duration::from_secs(5), "{:?} for {size} bytes", began.elapsed());
         let asked =
             fake.state().calls.iter().filter(|call| **call == (DatanodeId(1), "put")).count();
-        assert_eq!(asked, 1, "the others know who leads now");
+        assert_eq!(asked, 1, "the other replicas know the new leader");
     }
 }
 
