@@ -155,8 +155,8 @@ impl Clock for CertainTime {
     }
 }
 
-/// Records the trusted time while this member leads, and follows the recorded time while another
-/// member leads.
+/// On the leader, records the trusted time. On a follower, tracks the time that the leader has
+/// recorded.
 pub(crate) struct TimeRecorder {
     log: Log,
     clock: Arc<OmClock>,

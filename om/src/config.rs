@@ -70,7 +70,7 @@ pub struct Config {
     /// same on every member.
     pub storage_classes: BTreeMap<String, Replication>,
     /// Maximum size of a block. It is large enough for most objects to need only one block, and
-    /// small enough for a failed write to cost little.
+    /// small enough that retrying a failed write is cheap.
     pub block_size: u64,
     /// Maximum size of a write that may start before its session is durable in the log. If the
     /// leader crashes before that, the few blocks of such a write leak. A larger write waits until
@@ -248,10 +248,10 @@ mod tests {
         let bad = Config { write_token_lifetime: Duration::from_secs(48 * 3600), ..good.clone() };
         assert_eq!(bad.validate().expect_err("too long").field, "write_token_lifetime");
         let bad = Config { lifecycle_day: Some(Duration::ZERO), ..good.clone() };
-        assert_eq!(bad.validate().expect_err("no day").field, "lifecycle_day");
+        assert_eq!(bad.validate().expect_err("the day is too short").field, "lifecycle_day");
         let bad = Config { token_max_lifetime: Duration::from_secs(60), ..good.clone() };
         assert_eq!(
-            bad.validate().expect_err("renewed for longer than it lasts").field,
+            bad.validate().expect_err("the renewal interval exceeds the maximum lifetime").field,
             "token_renew_interval"
         );
         for class in ["STANDARD", "", "COLD STORE"] {

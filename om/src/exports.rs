@@ -51,7 +51,7 @@ struct Export {
     pages: Pages,
     /// Number of the next page.
     next: u64,
-    /// Last page, which is kept in case the caller did not receive it.
+    /// Most recently returned page, kept in case the caller retries.
     last: Option<ExportPage>,
     /// Time of the last call.
     asked: Instant,

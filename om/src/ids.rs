@@ -12,8 +12,8 @@ use types::ObjectId;
 
 /// Source of object ids. Each id is assigned only once: every reservation in the log returns a new
 /// range, and only the member that proposed the reservation uses it. A member that loses leadership
-/// keeps its range for the next time it leads. A crash wastes the rest of the range, which does not
-/// matter with 2^64 ids.
+/// keeps its range until it becomes the leader again. A crash wastes the rest of the range, which
+/// does not matter with 2^64 ids.
 #[derive(Debug, Clone)]
 pub(crate) struct ObjectIds {
     group: Group,

@@ -10,8 +10,8 @@ use types::{Millis, Timestamp};
 /// Minimum interval at which the last use of a key is stored. AWS reports the last use with similar
 /// precision.
 const EVERY: Millis = Millis(15 * 60 * 1000);
-/// Maximum number of keys in memory. Once it is reached, uses of other keys are not recorded until
-/// the ones in memory have been stored.
+/// Maximum number of keys in memory. At the limit, uses of other keys are not recorded until the
+/// pending uses have been stored.
 const MAX_KEYS: usize = 100_000;
 
 #[derive(Debug, Clone, Copy)]

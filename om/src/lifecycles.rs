@@ -32,7 +32,7 @@ impl Default for Lifecycles {
 }
 
 /// Lifecycle rules as clients see them: in calendar days, even if the lifecycle service uses
-/// shorter ones.
+/// shortened days.
 #[derive(Debug, Clone)]
 pub(crate) struct Rules(Arc<LifecycleConfiguration>);
 

@@ -223,7 +223,7 @@ impl Oidc {
         }
         let answer = client.get(&uri, LIMITS).await.map_err(|error| error.to_string())?;
         if !answer.status().is_success() {
-            return Err(format!("{address} answers {}", answer.status()));
+            return Err(format!("{address} responded with {}", answer.status()));
         }
         serde_json::from_slice(answer.body()).map_err(|error| format!("{address}: {error}"))
     }
@@ -363,7 +363,7 @@ mod tests {
         assert_eq!(
             verified(json!({"exp": NOW - 60, "nbf": NOW + 60})).await,
             Ok(()),
-            "clocks differ a little"
+            "small clock skew is tolerated"
         );
         assert_eq!(verified(json!({"exp": NOW as f64 + 0.5})).await, Ok(()));
         assert_eq!(verified(json!({"exp": NOW - 61})).await, Err(ExpiredToken));

@@ -66,15 +66,20 @@ async fn a_lock_ends_when_its_time_has_passed_and_not_when_the_clock_jumps() {
     };
     retain(Some(Retention { mode: RetentionMode::Compliance, until: START + HOUR }))
         .await
-        .expect("it has none yet");
+        .expect("the object has no retention yet");
 
     node.clock.set(START + TWO_DAYS);
     let (alone, listed) = delete(version).await;
     assert_eq!(alone, Err(CallError::Rejected(DeleteKeyRejected::Locked)));
     assert_eq!(listed, Err(DeleteKeyRejected::Locked));
     assert_eq!(retain(None).await, Err(CallError::Rejected(UpdateVersionRejected::Locked)));
-    let jump =
-        node.om.overview(cx(), ()).await.expect("it leads").clock_jump.expect("it is reported");
+    let jump = node
+        .om
+        .overview(cx(), ())
+        .await
+        .expect("this member is the leader")
+        .clock_jump
+        .expect("it is reported");
     assert_eq!(jump, ClockJump { ahead_ms: 49 * HOUR.0 as i64, trusted_in: HOUR });
 
     node.clock.set(START);
@@ -82,7 +87,10 @@ async fn a_lock_ends_when_its_time_has_passed_and_not_when_the_clock_jumps() {
     assert!(delete(version).await.0.is_err());
     node.clock.advance(Millis(1));
     assert!(delete(version).await.1.is_ok());
-    assert_eq!(node.om.overview(cx(), ()).await.expect("it leads").clock_jump, None);
+    assert_eq!(
+        node.om.overview(cx(), ()).await.expect("this member is the leader").clock_jump,
+        None
+    );
     node.stop().await;
 }
 

@@ -84,7 +84,7 @@ async fn put(
         .commit_key(cx(), commit(by, &opened, "photos", at, stored))
         .await
         .expect("a good commit");
-    assert_eq!(committed.size, SIZE, "what the client sees is its own bytes");
+    assert_eq!(committed.size, SIZE, "the client sees the plaintext size");
     opened.encryption
 }
 

@@ -95,7 +95,11 @@ async fn users_manage_their_own_secrets_and_administrators_those_of_everyone() {
     let cx = cx();
     let issued =
         node.om.create_secret(cx.clone(), for_eve(&root)).await.expect("admins are allowed");
-    let again = node.om.create_secret(cx, for_eve(&root)).await.expect("a retry shows the first");
+    let again = node
+        .om
+        .create_secret(cx, for_eve(&root))
+        .await
+        .expect("a retry returns the original secret");
     assert_eq!(issued, again);
     let second = node.om.create_secret(common::cx(), for_eve(&root)).await;
     assert_eq!(second, Err(CallError::Rejected(SecretRejected::SecretExists)));

@@ -72,9 +72,9 @@ async fn set_versioning(node: &Node, by: &Requester) {
 }
 
 /// Returns the number of passes that the lifecycle service has made. A complete scan of one bucket
-/// takes four.
+/// takes four passes.
 async fn passes(node: &Node) -> u64 {
-    let overview = node.om.overview(cx(), ()).await.expect("it leads");
+    let overview = node.om.overview(cx(), ()).await.expect("this member is the leader");
     let status =
         overview.background.into_iter().find(|status| status.name == "lifecycle").expect("it runs");
     assert_eq!(status.last_error, None);
@@ -242,7 +242,7 @@ async fn uncompleted_uploads_are_aborted() {
     let created = create_upload(&node, &ada, "a/big").await;
     create_upload(&node, &ada, "b/big").await;
     // The abort date in responses is the first midnight that is at least two real days away.
-    let ends = created.ends.expect("a rule ends it");
+    let ends = created.ends.expect("a lifecycle rule applies to the upload");
     assert_eq!((ends.rule.as_str(), ends.at), ("rule of a/", midnight_behind(2)));
     put_part(&node, &ada, "a/big", created.upload).await;
     let list = ListParts {

@@ -71,7 +71,9 @@ async fn set_rule(
 /// Returns the next move, and waits for it if there is none yet.
 async fn work(node: &Node) -> MoveWork {
     for _ in 0..1_000 {
-        if let Some(work) = node.om.take_move(cx(), ()).await.expect("it leads").work {
+        if let Some(work) =
+            node.om.take_move(cx(), ()).await.expect("this member is the leader").work
+        {
             return work;
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
@@ -149,7 +151,7 @@ async fn an_object_with_the_right_replication_moves_without_copying() {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     assert_eq!(shown(&node, &ada).await, (Some("NAMED".into()), before.1));
-    assert_eq!(node.om.take_move(cx(), ()).await.expect("it leads").work, None);
+    assert_eq!(node.om.take_move(cx(), ()).await.expect("this member is the leader").work, None);
     node.check_invariants();
     node.stop().await;
 }
@@ -171,7 +173,7 @@ async fn an_object_with_another_replication_moves_by_copying_its_bytes() {
         .om
         .locate_move(cx(), LocateMove { session: work.to.session.clone(), from: 4 })
         .await
-        .expect("under way");
+        .expect("the move is in progress");
     assert_eq!((again.pieces[0].block_offset, again.pieces[0].length), (4, 6));
     node.om.finish_move(cx(), done(&work)).await.expect("the object is unchanged");
     assert_eq!(shown(&node, &ada).await, (Some("SAFER".into()), vec![work.to.blocks[0].block]));
@@ -223,8 +225,10 @@ async fn a_move_does_not_replace_an_object_that_was_overwritten_meanwhile() {
     node.check_invariants();
     node.clock.advance(Millis(120_000));
     let written = work.to.blocks[0].block;
-    node.until("what was copied is reclaimed", |node| node.scm.deleted_blocks().contains(&written))
-        .await;
+    node.until("the copied blocks are reclaimed", |node| {
+        node.scm.deleted_blocks().contains(&written)
+    })
+    .await;
     node.stop().await;
 }
 

@@ -208,11 +208,11 @@ async fn acknowledged_writes_survive_a_crash_before_the_tables_are_flushed() {
     .await;
     node.check_invariants();
     node.clock.advance(Millis(61_000));
-    node.until("all freed blocks are handed over", |node| pending(node) == 0).await;
+    node.until("all freed blocks are reported to the SCM", |node| pending(node) == 0).await;
     assert_eq!(
         node.scm.deleted_blocks().len(),
         5,
-        "of a deletion, an overwrite, a part and two files"
+        "blocks freed by a deletion, an overwrite, a part and two files"
     );
     let after = node.open(&ada, "photos", "new").await.session.object;
     assert!(after > before, "ids from before the crash are not assigned again");
@@ -246,7 +246,10 @@ async fn full_storage_is_reported_and_deleted_objects_free_their_space_quickly()
     node.clock.set(START + Millis(8 * 3_600_000));
     node.delete(&ada, "photos", "cat.jpg").await;
     node.clock.advance(Millis(2_000));
-    node.until("the block is handed over", |node| node.scm.deleted_blocks().contains(&block)).await;
+    node.until("the block is reported to the SCM", |node| {
+        node.scm.deleted_blocks().contains(&block)
+    })
+    .await;
     node.scm.is_full.store(false, Ordering::SeqCst);
     node.open(&ada, "photos", "dog.jpg").await;
     assert!(!node.om.overview(cx(), ()).await.expect("answers").is_storage_full);
@@ -262,7 +265,10 @@ async fn deleted_blocks_are_handed_to_the_scm_after_a_grace_period() {
     node.delete(&ada, "photos", "cat.jpg").await;
     assert_eq!(node.scm.deleted_blocks(), BTreeSet::new(), "readers get a grace period");
     node.clock.advance(Millis(61_000));
-    node.until("the block is handed over", |node| node.scm.deleted_blocks().contains(&block)).await;
+    node.until("the block is reported to the SCM", |node| {
+        node.scm.deleted_blocks().contains(&block)
+    })
+    .await;
     node.until("the row is gone", |node| pending(node) == 0).await;
     assert_eq!(node.scm.deleted_blocks().len(), 1);
     node.stop().await;
@@ -283,7 +289,7 @@ async fn freed_blocks_wait_while_the_scm_is_unreachable() {
     node.delete(&ada, "photos", "cat.jpg").await;
     node.clock.advance(Millis(61_000));
     let failures = |node: &Node| node.scm.deleted_blocks().is_empty() && pending(node) == 1;
-    node.until("the row waits", failures).await;
+    node.until("the deletion stays pending", failures).await;
     node.scm.is_away.store(false, Ordering::SeqCst);
     node.until("the row is gone", |node| pending(node) == 0).await;
     assert_eq!(node.scm.deleted_blocks().len(), 1);

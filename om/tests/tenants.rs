@@ -29,7 +29,7 @@ async fn create(
 
 async fn listed(node: &Node, by: &Requester) -> Vec<String> {
     let request = ListBuckets { by: by.clone(), prefix: String::new(), after: None, limit: 100 };
-    let page = node.om.list_buckets(cx(), request).await.expect("anybody may");
+    let page = node.om.list_buckets(cx(), request).await.expect("the request is allowed");
     page.buckets.iter().map(|bucket| format!("{}:{}", bucket.volume, bucket.name)).collect()
 }
 

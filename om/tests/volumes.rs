@@ -62,7 +62,7 @@ async fn accounts_see_their_volumes_and_administrators_see_all() {
             after: None,
             limit: 100,
         };
-        let page = node.om.list_volumes(cx(), request).await.expect("anybody may");
+        let page = node.om.list_volumes(cx(), request).await.expect("the request is allowed");
         let names = page.volumes.iter().map(|volume| volume.name.as_str().to_owned());
         names.collect::<Vec<_>>()
     };

@@ -36,7 +36,7 @@ pub enum AdminAction<'a> {
 }
 
 impl<'a> AdminAction<'a> {
-    /// Returns the action and its resource under the names that policies use.
+    /// Returns the action and resource names as they appear in policies.
     fn named(self, home: &VolumeName) -> (Action<'static>, Resource<'a>) {
         match self {
             Self::ListBuckets => (Permission::ListAllMyBuckets.into(), Resource::store()),
@@ -209,7 +209,7 @@ pub fn authorize_volume_acl(
         Identity::System => true,
         Identity::Anonymous | Identity::LogDelivery(_) => false,
         Identity::User(_) => administers || is_owner || given.is_some(),
-        // A delegation token expires, but the ACL that it sets would remain.
+        // A delegation token must not set an ACL, because the ACL would outlive the token.
         Identity::Member(member)
             if member.is_delegated() || !(administers || is_owner || given.is_some()) =>
         {
@@ -254,9 +254,9 @@ fn credential_allows(member: &Member, action: AdminAction<'_>) -> bool {
     }
 }
 
-/// Authorizes an IAM action in the requester's own account. The account's root user may do
-/// everything; users and sessions need policies that allow the action. `more` contains condition
-/// keys that are specific to this call, such as `iam:PolicyARN`.
+/// Authorizes an IAM action in the requester's own account. The account's root user has full
+/// access; users and sessions need policies that allow the action. `more` contains condition keys
+/// that are specific to this call, such as `iam:PolicyARN`.
 pub fn authorize_iam(
     identity: &Identity,
     action: &str,
@@ -450,7 +450,7 @@ pub fn authorize_assume_role(
             resource: Some(Source { name: &role.name, policy: &trust }),
             resource_only_denies: false,
             grants: match identity {
-                // The root user may do everything in its account, but can only assume roles whose
+                // The root user has full access to its account, but can only assume roles whose
                 // trust policies allow it.
                 Identity::User(_) => Grants::None,
                 Identity::Member(member) if member.is_root() => Grants::None,

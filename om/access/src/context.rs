@@ -36,7 +36,7 @@ pub enum Target<'a> {
     /// An existing object. Its owner controls access to it.
     Object(&'a ObjectKey, &'a KeyRow),
     Upload(&'a ObjectKey, &'a UploadRow),
-    /// The bucket, when it is listed with this key as the prefix. Requesters who may not list it
+    /// A listing of the bucket with this key as the prefix. Requesters without that list permission
     /// must not learn whether the key exists.
     ListingOf(&'a ObjectKey),
 }
@@ -157,7 +157,7 @@ impl AuthzContext<'_> {
     }
 
     /// Checks each log separately, because a policy may accept the log of one source bucket and
-    /// reject that of another.
+    /// reject another bucket's log.
     fn accepts_each_log(&self, takes: impl Fn(&AuthzContext<'_>, &LogSource) -> bool) -> bool {
         let Identity::LogDelivery(sources) = self.identity else { return false };
         !sources.is_empty()
@@ -214,8 +214,8 @@ impl AuthzContext<'_> {
         (!lets_anybody_in).then_some(true)
     }
 
-    /// Returns whether only an ACL allows the action. Access logs contain the result, so that
-    /// owners can find out whether they still need ACLs.
+    /// Returns whether the action is allowed solely because of an ACL. Access logs contain the
+    /// result, so that owners can find out whether they still need ACLs.
     pub fn needs_acl(&self, action: Permission, target: Target<'_>) -> bool {
         match self.identity {
             Identity::System | Identity::LogDelivery(_) => false,
@@ -248,7 +248,7 @@ impl AuthzContext<'_> {
     }
 
     /// Returns whether a policy denies the action. Also returns `true` if evaluating the policies
-    /// exceeds the work budget, because one of them might deny the action.
+    /// exceeds the work budget, because an unevaluated policy might deny the action.
     fn is_explicitly_denied(&self, action: Permission, target: Target<'_>) -> bool {
         self.has_policies()
             && self.evaluate(action, target, |_, reason| {
@@ -262,7 +262,7 @@ impl AuthzContext<'_> {
         self.rules.policy.is_some() || matches!(self.identity, Identity::Member(_))
     }
 
-    /// Returns whether a write or delete may be allowed only because of the bucket's ACL. The
+    /// Returns whether a write or delete might be allowed solely because of the bucket's ACL. The
     /// requester may then replace and delete only its own objects (see [`ReplaceLimit`]).
     fn may_be_limited(&self) -> bool {
         let is_exempt = match self.identity {

@@ -195,9 +195,9 @@ impl LogSource {
         })
     }
 
-    /// Returns made-up log sources that belong to another account: two with similar bucket names,
-    /// and one with the same bucket name in another volume. A policy that also accepts these logs
-    /// was not written specifically for this bucket.
+    /// Returns hypothetical log sources that belong to another account: two with similar bucket
+    /// names, and one with the same bucket name in another volume. A policy that also accepts these
+    /// logs was not written specifically for this bucket.
     pub(super) fn strangers(&self) -> [Self; 3] {
         let (place, name) = self.arn.rsplit_once(':').unwrap_or_default();
         let elsewhere = format!("arn:aws:s3::strangers-volume:{name}");
@@ -443,9 +443,9 @@ pub fn is_alive(tables: &dyn ReadTables, row: &CredentialRow) -> Result<bool, St
     Ok(has_holder && has_parent(tables, row)?)
 }
 
-/// Returns whether the access key that was used to request this credential is still valid and has
-/// the same secret. If an administrator requested the credential for another account, the owner of
-/// the access key must still be an administrator.
+/// Returns whether the access key that was used to request this credential is still valid and its
+/// secret is unchanged. If an administrator requested the credential for another account, the owner
+/// of the access key must still be an administrator.
 fn has_parent(tables: &dyn ReadTables, row: &CredentialRow) -> Result<bool, StorageFault> {
     let Some(parent) = &row.parent else { return Ok(true) };
     let Some(key) = namespace::access_key(tables, parent)?.filter(AccessKeyRow::is_active) else {

@@ -147,8 +147,8 @@ impl NativeAcls {
         let key = key.as_bytes();
         let mut end = key.len();
         loop {
-            // If `nearest` is not a prefix of `key`, continue with the common prefix of the two. No
-            // longer prefix of `key` has an ACL.
+            // If `nearest` is not a prefix of `key`, continue with the common prefix of the two.
+            // Any prefix of `key` that has an ACL is at most that long.
             let (nearest, acl) =
                 self.prefixes.range::<[u8], _>((Unbounded, Included(&key[..end]))).next_back()?;
             if key.starts_with(nearest) {
@@ -200,8 +200,7 @@ pub(super) fn match_native_acls<'a>(
     needed: NativeRights,
     ignores_public: bool,
 ) -> Option<PrincipalMatch> {
-    // Rights that are granted to everybody are meant for clients. A service needs a policy that
-    // names it.
+    // Public grants apply only to clients. A service must be named explicitly in a policy.
     if matches!(caller, Caller::Service(_)) {
         return None;
     }

@@ -107,8 +107,7 @@ impl RequestFacts<'_> {
     }
 
     /// Returns the values of all condition keys. `listed` is set if a request for a single object
-    /// needs the permission to list the bucket. The object's key then becomes the value of
-    /// `s3:prefix`.
+    /// needs permission to list the bucket. The object's key then becomes the value of `s3:prefix`.
     pub(super) fn context<'c>(
         &'c self,
         identity: &'c Identity,

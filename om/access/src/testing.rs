@@ -55,7 +55,7 @@ impl Namespace {
         let command: Command = command.into();
         let answer =
             command.apply(LogIndex(self.log), &mut self.tables).expect("memory does not fail");
-        C::answer(&answer).expect("what was encoded")
+        C::answer(&answer).expect("the encoded value decodes")
     }
 
     /// Returns the current time, which advances with the log.

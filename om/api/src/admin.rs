@@ -44,12 +44,12 @@ pub struct OmOverview {
     #[n(7)]
     #[cbor(default)]
     pub is_storage_full: bool,
-    /// Number of reads that failed because no replica returned the bytes. It is reset after an hour
-    /// without such a failure.
+    /// Number of reads that failed because no replica returned the bytes. The count is reset after
+    /// an hour without such a failure.
     #[n(8)]
     #[cbor(default)]
     pub failed_reads: u64,
-    /// Object of the last failed read.
+    /// Object that most recently could not be read.
     #[n(9)]
     pub unreadable: Option<String>,
     /// The leader's clock jumped, and the leader does not trust it yet.

@@ -196,8 +196,8 @@ pub enum SetBucketLockRejected {
     FileSystem,
 }
 
-/// Rejections that all calls on existing buckets have in common. Calls with more rejections contain
-/// them as a variant.
+/// Rejections common to all calls on existing buckets. Calls with additional rejections wrap this
+/// type in a variant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, thiserror::Error)]
 pub enum BucketRejected {
     #[n(0)]

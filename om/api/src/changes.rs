@@ -27,7 +27,7 @@ pub struct RenameKey {
     pub key: ObjectKey,
     #[n(5)]
     pub condition: WriteCondition,
-    /// Conditions on the object that already has the new name, if there is one.
+    /// Conditions on the existing object at the destination key, if there is one.
     #[n(6)]
     pub conditions: ReadConditions,
     /// Idempotency token that the client chose. Repeating a request with the same token has no

@@ -1,5 +1,5 @@
-//! Context of a client's request, to which policies can refer. It is part of the
-//! [`Requester`](crate::Requester), so that no call can omit it.
+//! Request context that policies can refer to. It is part of the [`Requester`](crate::Requester),
+//! so that no call can omit it.
 
 use std::net::IpAddr;
 

@@ -145,7 +145,7 @@ pub struct DecryptionParameters {
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, thiserror::Error)]
 pub enum EncryptionRejected {
     /// The request had invalid encryption parameters ([`RequestedEncryption::Unusable`]). Returned
-    /// only if the requester may write here.
+    /// only if the requester has write permission.
     #[n(0)]
     #[error("invalid encryption parameters")]
     Unusable,

@@ -1,5 +1,5 @@
-//! Calls for followers, which maintain a copy of the namespace. Only cluster administrators may
-//! make them.
+//! Calls for namespace followers: clients (not Raft followers) that maintain a copy of the
+//! namespace. Only cluster administrators may make these calls.
 
 use minicbor::{Decode, Encode};
 use om_types::{Denied, NamespaceChange, NamespaceItem};

@@ -128,9 +128,9 @@ pub enum SigningKeyRejected {
     NoSuchAccessKey,
 }
 
-/// An AWS Signature Version 2 to verify. Only the OM can verify it, because the key of its
-/// HMAC-SHA1 is the secret itself, which never leaves the OM. `texts` contains every string to sign
-/// that a correct client might have used for this request. The signature must match one of them.
+/// An AWS Signature Version 2 to verify. Only the OM can verify it, because the HMAC-SHA1 key is
+/// the secret itself, which never leaves the OM. `texts` contains every string to sign that a
+/// correct client might have used for this request. The signature must match one of them.
 #[derive(Clone, PartialEq, Eq, Encode, Decode)]
 pub struct SignatureV2 {
     #[n(0)]

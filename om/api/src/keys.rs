@@ -219,8 +219,7 @@ pub enum CommitRejected {
     #[n(0)]
     #[error(transparent)]
     Bucket(#[n(0)] BucketRejected),
-    /// The bucket was deleted after the write began. A new bucket may have the same name.
-    /// The session has expired, and its blocks are being freed. The client must write again.
+    /// The session has expired, and its blocks are being freed. The client must retry the write.
     #[n(2)]
     #[error("the session has expired")]
     NoSuchSession,
@@ -293,8 +292,8 @@ pub enum LookupPurpose {
     Retention,
     #[n(4)]
     LegalHold,
-    /// Append at offset 0, which creates the object if it does not exist. This requires the
-    /// permission to write and, if the object exists, to read it.
+    /// Append at offset 0, which creates the object if it does not exist. This requires write
+    /// permission and, if the object exists, read permission.
     #[n(5)]
     Append,
     /// Append at an offset greater than 0, which requires an existing object. If there is none, the
@@ -405,7 +404,7 @@ pub struct BlockPiece {
 pub struct ObjectRead {
     #[n(0)]
     pub info: ObjectInfo,
-    /// Pieces with the requested bytes, in order. If there are many, these are only the first ones.
+    /// Pieces with the requested bytes, in order. A long list is truncated.
     #[n(1)]
     pub pieces: Vec<BlockPiece>,
     /// There are more pieces. To get them, look up the object again from the end of the last piece,
@@ -489,7 +488,7 @@ pub enum VersionChange {
     },
     #[n(2)]
     LegalHold(#[n(0)] bool),
-    /// Sets the modification time. This requires the permission to write the object.
+    /// Sets the modification time. This requires permission to write the object.
     #[n(3)]
     Modified(#[n(0)] Timestamp),
 }

@@ -32,7 +32,7 @@ pub struct MoveWork {
 
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct MovePieces {
-    /// Pieces in order. If there are many, these are only the first ones.
+    /// Pieces in order. A long list is truncated.
     #[n(0)]
     pub pieces: Vec<BlockPiece>,
 }

@@ -251,7 +251,7 @@ pub struct ListParts {
     #[n(5)]
     pub limit: u32,
     /// Set if the gateway needs the parts for an UploadPart or CompleteMultipartUpload request.
-    /// This requires the permission to write, not the permission to list parts.
+    /// This requires write permission instead of permission to list parts.
     #[n(6)]
     pub to_write: bool,
 }
@@ -418,7 +418,7 @@ pub struct ListUploads {
     pub delimiter: Option<String>,
     #[n(4)]
     pub key_marker: Option<String>,
-    /// Last upload of the key `key_marker` that the page skips. `None` skips all uploads of that
+    /// The page starts after this upload of the key `key_marker`. `None` skips all uploads of that
     /// key.
     #[n(5)]
     pub upload_marker: Option<UploadId>,

@@ -38,8 +38,8 @@ pub struct VolumeInfo {
     pub usage: Option<Usage>,
 }
 
-/// Returns a volume. Only its owner, accounts whose new buckets are created in it, and cluster
-/// administrators can see it.
+/// Returns a volume. A volume is visible only to its owner, to accounts that use it as their
+/// default volume, and to cluster administrators.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct GetVolume {
     #[n(0)]

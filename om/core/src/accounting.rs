@@ -87,8 +87,8 @@ fn decode_usage(table: Table, decoder: &mut Decoder<'_>) -> Result<Usage, minicb
 /// Copies share their blocks, so clients can store more than 2^64 bytes. The sum of the bytes then
 /// wraps around, and is exact again once enough objects have been deleted.
 pub(crate) fn move_usage(total: &mut Usage, before: Usage, after: Usage) {
-    // A wrong total must not stop every member at the same entry. The total becomes 0 instead, and
-    // [`invariants`](crate::invariants) reports it.
+    // Do not panic on an incorrect total, because every member would crash on the same log entry.
+    // Clamp the total to 0 instead; [`invariants`](crate::invariants) reports the mismatch.
     total.objects = total.objects.saturating_add(after.objects).saturating_sub(before.objects);
     total.bytes = total.bytes.wrapping_add(after.bytes).wrapping_sub(before.bytes);
 }

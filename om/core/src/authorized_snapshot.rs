@@ -1,8 +1,8 @@
 //! Snapshot of an object at the time of authorization.
 //!
-//! The OM authorizes a request against the current object before it proposes the command. Until the
-//! command is applied, another object may replace the current one, or the owner may restrict access
-//! to it. The authorization does not cover such changes.
+//! The OM authorizes a request against the current object before it proposes the command. Before
+//! the command is applied, another object may replace the current one, or the owner may restrict
+//! access to it. The authorization does not cover such changes.
 
 use minicbor::{Decode, Encode};
 use types::Acl;
@@ -133,7 +133,7 @@ mod tests {
         // Another object under the same key.
         om.write(bucket, "cat", [(2, 10)]);
         authorized.push(AuthorizedSnapshot::from_row(om.current(bucket, "cat").as_ref()));
-        // This is the same object with other tags.
+        // This is the same object with different tags.
         om.apply(tag(bucket, "closed", None)).expect("it exists");
         let before = om.tables.clone();
         for authorized in authorized {

@@ -8,7 +8,7 @@
 //!
 //! `apply` does not assert that the freed blocks of several objects are distinct. An SCM of an
 //! earlier release may have lost the end of its log and then assigned the same block to two
-//! objects. If one log entry deletes both, an assertion would stop every member at this entry.
+//! objects. If one log entry deletes both, an assertion would crash every member on that entry.
 //! [`invariants`](crate::invariants) reports such blocks.
 
 use tables::{StorageFault, WriteTables};
@@ -34,7 +34,7 @@ pub(crate) fn add_reference(
 /// Collects the blocks that one log entry frees. Call [`Self::write`] at the end, or the blocks
 /// leak.
 #[derive(Debug, Default)]
-#[must_use = "blocks that are not written leak"]
+#[must_use = "the blocks leak unless `write` is called"]
 pub(crate) struct FreedBlocks {
     blocks: Vec<BlockId>,
 }

@@ -2,13 +2,13 @@
 //!
 //! Lock expiry, object expiration and credential removal depend on the date, and none of them can
 //! be undone. One wall clock is not enough for these decisions, because a bad time source can move
-//! it ahead by days. [`ClockMonitor`] compares the wall clock with a steady (monotonic) clock that
-//! was started from a known correct time. While the two disagree, either may be correct, and the
-//! result is a [`TimeRange`] that covers both. Data may be deleted only if it is due at the
-//! *earliest* time in this range. New data is dated with the *latest* time, so that it does not
-//! expire early.
+//! it ahead by days. [`ClockMonitor`] compares the wall clock with a monotonic clock (`steady` in
+//! the code) that was started from a known correct time. While the two disagree, either may be
+//! correct, and the result is a [`TimeRange`] that covers both. Data may be deleted only if it is
+//! due at the *earliest* time in this range. New data is timestamped with the *latest* time, so
+//! that it does not expire early.
 //!
-//! The steady clock stops while the machine is off or a virtual machine is paused. After such a
+//! The monotonic clock stops while the machine is off or a virtual machine is paused. After such a
 //! pause, the wall clock is correct but seems to have jumped. The monitor therefore accepts a jump
 //! once both clocks have advanced at the same rate for a configured time. An administrator can
 //! confirm the jump sooner. This gives the following guarantee: **a clock that is wrong for less
@@ -24,8 +24,8 @@ pub use om_types::ClockJump;
 /// A larger difference is a clock jump.
 const TOLERANCE: Millis = Millis(1_000);
 
-/// Age at which the anchor is replaced by a newer reading. Clock steps within [`TOLERANCE`] can
-/// therefore shift the time by at most one second per interval.
+/// Age at which the anchor is replaced by a newer reading. This limits the combined effect of clock
+/// steps within [`TOLERANCE`] to one second per interval.
 const ANCHOR_FOR: Millis = Millis(10_000);
 
 /// Maximum expected age of a recorded time when a member reads it. The monitor keeps its own time
@@ -47,7 +47,7 @@ pub struct TimeRange {
 }
 
 /// Reference point for both clocks. From this reading on, the wall clock is expected to advance as
-/// fast as the steady clock.
+/// fast as the monotonic clock.
 #[derive(Debug, Clone, Copy)]
 struct Anchor(Reading);
 
@@ -56,9 +56,9 @@ impl Anchor {
         self.0.wall + steady.since(self.0.steady)
     }
 
-    /// Returns whether the wall clock has advanced as fast as the steady clock since the anchor. If
-    /// so, and the anchor is old, `now` becomes the new anchor, so that slow drift does not add up
-    /// to a jump.
+    /// Returns whether the wall clock has advanced as fast as the monotonic clock since the anchor.
+    /// If so, and the anchor is old, `now` becomes the new anchor, so that slow drift does not add
+    /// up to a jump.
     fn holds(&mut self, now: Reading) -> bool {
         let is_even = self.wall_at(now.steady).0.abs_diff(now.wall.0) <= TOLERANCE.0;
         if is_even && now.steady.since(self.0.steady) >= ANCHOR_FOR {
@@ -89,9 +89,10 @@ impl ClockMonitor {
     }
 
     /// Continues from a time that a leader recorded, regardless of this machine's wall clock.
-    /// `boot` is this machine's boot id: its steady clock restarts with every boot.
+    /// `boot` is this machine's boot id: its monotonic clock restarts with every boot.
     pub fn resume(&mut self, recorded: &RecordedTime, steady: SteadyTime, boot: u64) {
-        // If this machine recorded the time and has not restarted, its steady clock kept running.
+        // If this machine recorded the time and has not restarted, its monotonic clock kept
+        // running.
         let since = if recorded.boot == boot { steady.since(recorded.steady) } else { Millis(0) };
         let time = recorded.time + since;
         if self.expected(steady).0.abs_diff(time.0) > RECORDED_AGO.0 {
@@ -106,7 +107,7 @@ impl ClockMonitor {
         self.jump = None;
     }
 
-    /// Returns the current time according to the steady clock. The leader records it.
+    /// Returns the current time according to the monotonic clock. The leader records it.
     pub fn expected(&self, steady: SteadyTime) -> Timestamp {
         self.trusted.wall_at(steady)
     }
@@ -149,8 +150,8 @@ mod tests {
     const HOUR: u64 = 60 * MINUTE;
     const START: u64 = 1_790_000_000_000;
 
-    /// A simulated machine: the real time, a wall clock that may be wrong, and a steady clock that
-    /// may have missed some time.
+    /// A simulated machine: the real time, a wall clock that may be wrong, and a monotonic clock
+    /// that may have missed some time.
     struct Machine {
         time: u64,
         ahead: i64,
@@ -183,7 +184,7 @@ mod tests {
             }
         }
 
-        /// Stops the steady clock, as if the machine were off or paused.
+        /// Stops the monotonic clock, as if the machine were off or paused.
         fn pause(&mut self, span: u64) {
             self.time += span;
             self.missed += span;
@@ -199,7 +200,11 @@ mod tests {
                 machine.ahead = ahead;
                 assert_eq!(machine.run(wrong_for), (0, ahead), "{minutes} min");
                 machine.ahead = 0;
-                assert_eq!(machine.run(0), (0, 0), "the doubt ends with its cause");
+                assert_eq!(
+                    machine.run(0),
+                    (0, 0),
+                    "the uncertainty ends once the clock is corrected"
+                );
             }
         }
     }
@@ -297,6 +302,6 @@ mod tests {
             machine.run(1_000);
         }
         let (earliest, _) = machine.run(0);
-        assert!(earliest <= 60_000 + 1_000, "ten minutes brought a date forward by {earliest} ms");
+        assert!(earliest <= 60_000 + 1_000, "the trusted time gained {earliest} ms in ten minutes");
     }
 }

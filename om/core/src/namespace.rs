@@ -123,8 +123,8 @@ pub fn version(
     })
 }
 
-/// Maximum number of noncurrent versions to search for an object that a client is still reading. If
-/// more versions have been written since the read began, the read fails.
+/// Maximum number of noncurrent versions to scan when looking for an object that a client is still
+/// reading. If more versions have been written since the read began, the read fails.
 const MAX_ABOVE: usize = 1_000;
 
 /// Returns an object of a key by its id, even if newer versions exist. Clients that are still

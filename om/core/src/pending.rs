@@ -1,4 +1,4 @@
-//! Queries of background services. Each query reads a bounded number of rows.
+//! Queries used by background services. Each query reads a bounded number of rows.
 
 use tables::{ReadTables, StorageFault, Visit};
 use types::{BlockId, BucketId, ObjectId, Timestamp};

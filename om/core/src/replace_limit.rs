@@ -10,10 +10,11 @@ use crate::versions;
 
 /// Limits a command to replacing and deleting the objects of one account.
 ///
-/// The ACL of a bucket allows other accounts to create objects, and to replace or delete only their
-/// own: <https://docs.aws.amazon.com/AmazonS3/latest/userguide/acl-overview.html#permissions>.
-/// Another account may write the key after the request was authorized, so the command checks the
-/// owner when it is applied.
+/// The ACL of a bucket allows other accounts to create objects, but to replace or delete only their
+/// own objects:
+/// <https://docs.aws.amazon.com/AmazonS3/latest/userguide/acl-overview.html#permissions>. Another
+/// account may write the key after the request was authorized, so the command checks the owner when
+/// it is applied.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct ReplaceLimit {
     /// `None` for an anonymous requester, who owns no objects.

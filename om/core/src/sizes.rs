@@ -5,7 +5,7 @@
 //!
 //! Every command that stores pieces asserts that the new row is consistent ([`assert_kept`]).
 //! However, earlier releases may have stored inconsistent rows. A command that copies or changes
-//! such a row must not fail, because every member would stop at the same entry. The assertions
+//! such a row must not fail, because every member would crash on the same log entry. The assertions
 //! therefore apply only if all rows that the command has read were consistent.
 //! [`invariants`](crate::invariants) reports inconsistent rows, and [`check_readable`] prevents
 //! clients from reading them.

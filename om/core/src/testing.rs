@@ -143,18 +143,19 @@ impl Namespace {
         }
         self.log += 1;
         let bytes = tables::encode(&command.into());
-        let command: Command = tables::decode(&bytes, "command").expect("what was encoded");
+        let command: Command =
+            tables::decode(&bytes, "command").expect("the encoded value decodes");
         self.changes = EntryChanges::default();
         let answer = command
             .apply_recorded(LogIndex(self.log), &mut self.tables, Some(&mut self.changes))
             .expect("memory does not fail");
-        for change in self.changes.decode().expect("what was encoded") {
+        for change in self.changes.decode().expect("the encoded value decodes") {
             match change {
                 NamespaceChange::Put(item) => self.follower.insert(item.id(), item),
                 NamespaceChange::Delete(id) => self.follower.remove(&id),
             };
         }
-        C::answer(&answer).expect("what was encoded")
+        C::answer(&answer).expect("the encoded value decodes")
     }
 
     fn snapshot(&self) -> BTreeMap<ItemId, NamespaceItem> {

@@ -1,4 +1,5 @@
-//! Conditions of a statement: an operator, a key, and values, one of which has to match.
+//! Conditions of a statement: an operator, a key, and a list of values, at least one of which must
+//! match.
 //!
 //! The rules follow the AWS documentation. An absent key matches no value. A condition on it
 //! therefore holds only for a negated operator (`StringNotEquals`) or with `IfExists`. With

@@ -50,8 +50,8 @@ pub struct Source<'p> {
 pub enum Grants<'p> {
     /// No permissions: an anonymous caller or a service.
     None,
-    /// Root user of an account. It has full access to its own account. For resources of other
-    /// accounts, it needs their permission.
+    /// Root user of an account. It has full access to its own account. Access to another account's
+    /// resources must be granted by that account.
     Everything,
     /// Policies of a user and their groups, or of a role.
     Policies(&'p [Source<'p>]),
@@ -287,8 +287,8 @@ fn suffices(caller: &Caller, matched: PrincipalMatch, narrow: Option<Layer>) -> 
     match matched {
         PrincipalMatch::Exact => true,
         PrincipalMatch::Role | PrincipalMatch::Everyone => narrow.is_none(),
-        // If a policy names an account, only its root user gets access. Its other users and its
-        // roles also need policies of their own.
+        // If a policy names an account, only its root user gets access. The account's other users
+        // and roles must also be allowed by their own policies.
         PrincipalMatch::Account => matches!(caller, Caller::Root(_)),
     }
 }

@@ -1,8 +1,8 @@
 //! Parses AWS policies and decides what a request may do.
 //!
-//! [`Policy::parse`] strictly checks the text of a policy, once. [`Policy::evaluate`] evaluates the
-//! parsed policy for any number of requests. [`decide`] combines the results of all policies that
-//! apply to a request. The results depend only on the policies and the [`Request`]; this crate
+//! [`Policy::parse`] validates the text of a policy once, up front. [`Policy::evaluate`] evaluates
+//! the parsed policy for any number of requests. [`decide`] combines the results of all policies
+//! that apply to a request. The results depend only on the policies and the [`Request`]; this crate
 //! knows nothing about buckets, rows or ACLs.
 //!
 //! Invariants:

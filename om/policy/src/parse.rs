@@ -1,4 +1,4 @@
-//! Parses the text of a policy, and rejects everything that could be misunderstood later.
+//! Parses the text of a policy and rejects anything ambiguous.
 
 use super::action::Actions;
 use super::condition;
@@ -61,7 +61,7 @@ fn distinct_sids(statements: &[Statement]) -> Result<(), MalformedPolicy> {
     }
 }
 
-/// Elements of a statement, each at most once.
+/// Elements of a statement. Each may appear at most once.
 #[derive(Default)]
 struct Elements<'j> {
     sid: Option<&'j str>,

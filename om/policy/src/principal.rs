@@ -1,8 +1,8 @@
 //! Callers, and the principals that statements name.
 //!
-//! A statement that names an account matches all callers from that account. If it allows a request,
-//! this is enough for the account's root user. Other users and roles also need a policy of their
-//! own that allows the request. A user, role or session is named by its ARN.
+//! A statement that names an account matches all callers from that account. An `Allow` in such a
+//! statement is sufficient for the account's root user. Other users and roles also need a policy of
+//! their own that allows the request. A user, role or session is named by its ARN.
 
 use std::fmt;
 

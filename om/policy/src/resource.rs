@@ -55,7 +55,7 @@ impl<'a> Locality<'a> {
 /// The buckets that an ARN without a volume matches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Unqualified {
-    /// Only those in the caller's own volume.
+    /// Only buckets in the caller's own volume.
     AtHome,
     Anywhere,
 }

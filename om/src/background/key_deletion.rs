@@ -17,7 +17,7 @@ use crate::log::{Log, TIMEOUT, propose};
 
 /// Reports the ids of freed blocks to the SCM, and removes their rows once the SCM has recorded the
 /// ids durably. After a crash between the two steps, the next pass reports the same ids again,
-/// which the SCM tolerates. In the reverse order, a crash would leak the blocks.
+/// which the SCM tolerates. If the order were reversed, a crash would leak the blocks.
 pub(crate) struct KeyDeletion {
     log: Log,
     scm_handle: ScmHandle,
@@ -35,7 +35,7 @@ pub(crate) struct Report {
     blocks: usize,
 }
 
-/// Maximum number of blocks in one call to the SCM. The request then takes a few tens of kilobytes.
+/// Maximum number of blocks in one call to the SCM. The request is then a few tens of kilobytes.
 const BATCH: usize = 1_000;
 /// Grace period for readers of deleted blocks while the storage is full. It is short because
 /// writers are waiting for the space, and most reads finish sooner.
@@ -77,9 +77,9 @@ impl Reconcile for KeyDeletion {
             return Ok(PassStatus { requeue: Requeue::AfterInterval, report: Report::default() });
         }
         // For up to an hour after a clock jump, the OM knows the current time only as a range.
-        // Deletions are timestamped with the end of this range, but `now` is its start. While the
-        // storage is full, use the end here as well. Otherwise, blocks that are deleted now would
-        // be kept for up to an hour longer.
+        // Deletions are timestamped with the upper bound, but `now` is the lower bound. While the
+        // storage is full, use the upper bound here too. Otherwise, newly deleted blocks would be
+        // kept for up to an extra hour.
         let freed_before = match is_full {
             true => self.clock.stamp() - self.grace.min(GRACE_WHEN_FULL),
             false => now - self.grace,

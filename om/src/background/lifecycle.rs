@@ -149,7 +149,7 @@ impl Lifecycle {
         })
     }
 
-    /// Executes a step that was planned for the time `certain`.
+    /// Executes a planned step. `certain` is the time at which the lifecycle rules were evaluated.
     async fn carry_out(
         &mut self,
         bucket: BucketId,
@@ -195,7 +195,7 @@ impl Lifecycle {
     ) -> Result<(), PassError> {
         let mut by_name = Vec::new();
         for due in due {
-            // If the storage class is no longer configured, the object stays in its current one.
+            // If the storage class is no longer configured, the object stays in its current class.
             let Some(replication) = self.storage_classes.get(&due.class).copied() else { continue };
             let has_replication = due.replication == replication || due.stored == 0;
             let planned = due.to(replication);

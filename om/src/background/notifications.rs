@@ -118,7 +118,7 @@ impl EventDelivery {
         let (mut in_flight, mut begun, mut failed, mut last_failure) =
             (FuturesUnordered::new(), 0, 0, None);
         loop {
-            // Stop if this member no longer leads: the new leader delivers the events.
+            // Stop if this member is no longer the leader: the new leader delivers the events.
             let goes_on = |delivered: usize| {
                 let is_down = failed >= MAX_FAILED && delivered == 0;
                 begun < BATCH

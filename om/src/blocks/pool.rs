@@ -13,7 +13,7 @@ use types::{BlockId, ContainerId, Millis, PipelineId, Replica, Replication, Stea
 use super::{Locations, SCM_TIMEOUT, ScmHandle};
 use crate::Config;
 
-/// A block for one write. No other write ever gets the same block.
+/// A block leased for a single write. It is never handed out again.
 #[derive(Debug, Clone)]
 pub(crate) struct LeasedBlock {
     pub(crate) block: BlockId,
@@ -70,8 +70,8 @@ struct Lease {
     expires: SteadyTime,
 }
 
-/// Assumed lifetime of a lease if the SCM runs an earlier release that does not report it. The
-/// actual lifetime is longer.
+/// Assumed lifetime of a lease if the SCM runs an earlier release that does not report lease
+/// lifetimes. The actual lifetime is longer.
 const LEASE_OF_EARLIER_VERSIONS: Millis = Millis(60_000);
 
 impl fmt::Debug for BlockPool {
@@ -213,11 +213,7 @@ impl BlockPool {
                 return (None, false);
             }
             let taken: Vec<LeasedBlock> = (0..count).map_while(|_| stock.take()).collect();
-            assert_eq!(
-                taken.len(),
-                count as usize,
-                "the number of blocks in the leases matches their counters"
-            );
+            assert_eq!(taken.len(), count as usize, "the block counters must match the leases");
             let is_low = stock.left() < u64::from(stock.batch / 2) && !stock.is_refilling;
             stock.is_refilling |= is_low;
             (Some(taken), is_low)

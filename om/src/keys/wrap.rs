@@ -25,7 +25,7 @@ const SALT: usize = 16;
 
 /// Encrypts keys as `salt · ciphertext · tag`.
 ///
-/// Each key is encrypted with a separate key, which is derived from the wrapping key and a random
+/// Each wrapped key is encrypted with its own subkey, derived from the wrapping key and a random
 /// salt. If the wrapping key encrypted the data keys of all objects directly, some of their random
 /// 96-bit nonces would eventually repeat.
 ///
@@ -79,7 +79,8 @@ impl Wrapping {
     }
 }
 
-/// Returns a constant nonce. This is safe, because every derived key encrypts only once.
+/// Returns a constant nonce. This is safe, because every derived key is used for only one
+/// encryption.
 fn only_nonce() -> Nonce {
     Nonce::assume_unique_for_key([0; NONCE_LEN])
 }

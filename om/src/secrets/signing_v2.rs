@@ -2,8 +2,7 @@
 
 use aws_lc_rs::hmac;
 
-/// Maximum number of candidates for the string to sign. Real clients produce only a few different
-/// ones.
+/// Maximum number of candidates for the string to sign. Real clients produce only a few variants.
 const MAX_TEXTS: usize = 16;
 
 /// Returns whether the signature matches one of the strings. Each comparison takes constant time.

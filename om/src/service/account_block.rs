@@ -45,7 +45,7 @@ impl OmService {
         })
     }
 
-    /// Returns the account, if the requester may perform `action` on it. Otherwise, the requester
+    /// Returns the account if the requester may perform `action` on it. An unauthorized requester
     /// does not learn whether the account exists.
     fn account_for(
         &self,

@@ -1,5 +1,5 @@
 //! Creates, changes and deletes accounts while the cluster is running. Accounts in the
-//! configuration are [ensured](super::identities) at each startup.
+//! configuration are [created or updated](super::identities) at each startup.
 //!
 //! Only administrators of the cluster may do this. Otherwise, users could escalate their privileges
 //! by creating an account with a certain name: an existing policy may already trust that name, or

@@ -123,7 +123,7 @@ impl OmService {
         // confirmed.
         self.log.read(cx.deadline, |_| Ok::<_, ReadError<Never>>(())).await?;
         self.clock.confirm();
-        // The next leader also continues from this time.
+        // Record the confirmed time, so that the next leader starts from it too.
         let record = om_core::RecordTime { recorded: self.clock.to_record() };
         let recorded = self.log.propose(None, record, cx.deadline).await;
         recorded.map_err(|error| error.map_rejection(|never| match never {}))?;

@@ -302,8 +302,8 @@ pub(super) fn may_probe(
 }
 
 impl OmService {
-    /// Opens the bucket without checking any action. The caller must check what the request may do
-    /// there.
+    /// Opens the bucket without authorizing any action. The caller must check what the request may
+    /// do there.
     pub(super) fn open<'r, R: BucketRefusal>(
         &self,
         tables: &dyn ReadTables,

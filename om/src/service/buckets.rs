@@ -136,8 +136,8 @@ impl OmService {
                     self.refused_bucket(&request.by, &identity, Some(&request.bucket), why);
                     return Err(denied(Denied::AccessDenied));
                 }
-                // If the request does not choose a layout, use that of the existing bucket, so that
-                // a repeated CreateBucket request has the same settings as the first one.
+                // If the request does not choose a layout, use the existing bucket's layout, so
+                // that a repeated CreateBucket request has the same settings as the first one.
                 let layout = match request.layout {
                     Some(layout) => layout,
                     None => find_bucket(tables, &request.bucket)?
@@ -182,8 +182,8 @@ impl OmService {
                     match find_bucket(tables, &path)
                         .map_err(|fault| call_error(ReadError::Fault(fault)))?
                     {
-                        // For a bucket in the configuration, ignore different settings: the owner
-                        // may have changed them since the bucket was created.
+                        // For a bucket defined in the configuration, ignore mismatched settings:
+                        // the owner may have changed them since the bucket was created.
                         Some(bucket) if bucket.owner == of && by_system => {
                             Err(CallError::Rejected(Rejected::OwnedByYou(Box::new(show(bucket)?))))
                         }

@@ -1,4 +1,4 @@
-//! Code that all calls share: ids of proposals, retries, and authorization.
+//! Code shared by all calls: proposal ids, retries and authorization.
 
 use std::future::Future;
 use std::time::Instant;

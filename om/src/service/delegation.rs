@@ -285,8 +285,8 @@ fn renewer(
     principal(tables, own, name)?.ok_or_else(unknown)
 }
 
-/// Finds a user or account. The name can be that of a user in the requester's own account, the
-/// number or id of an account, or the ARN of a user or account.
+/// Finds a user or account. Accepts the name of a user in the requester's own account, an account
+/// number or id, or the ARN of a user or account.
 pub(super) fn principal(
     tables: &dyn ReadTables,
     own: &UserRow,

@@ -81,8 +81,8 @@ impl OmService {
         account: &UserId,
         change: IamChange,
     ) -> Result<Result<(), IamError>, CallError<Rejected>> {
-        // Propose without the call's id, because one call makes many such changes. Each of them is
-        // idempotent.
+        // Propose without the call's request id, because one call makes many such changes. Each of
+        // them is idempotent.
         let command = ChangeIam { account: account.clone(), change, now: self.clock.now() };
         match self.log.propose(None, command, cx.deadline).await {
             Ok(_) => Ok(Ok(())),

@@ -185,8 +185,8 @@ impl OmService {
         Ok(key)
     }
 
-    /// Does the same work as the first use of an existing access key, so that the response time
-    /// does not reveal which keys exist.
+    /// Derives a dummy key, which takes as long as the first use of a real access key, so that the
+    /// response time does not reveal which keys exist.
     fn derive_dummy_key(&self) {
         let scope =
             Scope { date: "20000101".into(), region: "us-east-1".into(), service: "s3".into() };
@@ -224,7 +224,8 @@ impl OmService {
                     || ReadError::Rejected(api::SecretRejected::Denied(api::Denied::AccessDenied));
                 let user = named.or_else(|| identity.user_id().cloned()).ok_or_else(nobody)?;
                 self.administer::<api::SecretRejected>(tables, by, action, Some(&user))?;
-                // Anyone who has the secret of a cluster administrator can act as one.
+                // Anyone who has the secret of a cluster administrator can impersonate that
+                // administrator.
                 let is_admins =
                     namespace::user(tables, &user)?.is_some_and(|account| account.is_admin);
                 if is_admins && !identity.is_root() {

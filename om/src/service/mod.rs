@@ -134,7 +134,7 @@ impl fmt::Debug for OmService {
 
 impl OmService {
     /// Starts the service. `machine` must be the state machine of `group`. Background services
-    /// start at once, but work only while this member leads.
+    /// start immediately, but do work only while this member is the leader.
     pub fn start(
         config: Config,
         group: Group,

@@ -2,8 +2,8 @@
 //! or a key.
 //!
 //! Users who may set the bucket's policy may also set these ACLs, because an ACL cannot grant more
-//! than the policy could. Users who have WRITE_ACL on a name may also set the ACL of that name. If
-//! an object was not written by the bucket's owner, the account that wrote it controls its ACL.
+//! than the policy could. Users who have WRITE_ACL on a resource may also set its ACL. If an object
+//! was not written by the bucket's owner, the account that wrote it controls its ACL.
 
 use om_access::{Action, Denied, Identity, Target, VolumeAclAction, authorize_volume_acl};
 use om_api as api;

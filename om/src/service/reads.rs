@@ -105,9 +105,9 @@ impl OmService {
                 let action = action(&request);
                 let entry = self.open(tables, &request.by, &request.bucket)?;
                 let found = match request.purpose {
-                    // An append requires the permission to write the key and, if the object exists,
-                    // to read it. Without the second check, a client could find out the object's
-                    // size by trying offsets until one is accepted.
+                    // An append requires permission to write the key and, if the object exists, to
+                    // read it. Without the second check, a client could find out the object's size
+                    // by trying offsets until one is accepted.
                     api::LookupPurpose::Append => {
                         entry.allow_write(tables, &request.key)?;
                         entry.may_probe(tables, &request.key, None)?.map_err(denied)?;

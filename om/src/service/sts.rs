@@ -358,8 +358,8 @@ pub(super) fn holder_of(
     })
 }
 
-/// Returns the key that signed the request. A credential that must become invalid together with
-/// this key records it as its parent.
+/// Returns the key that signed the request. A credential records this key as its parent if revoking
+/// the key must also invalidate the credential.
 pub(super) fn signing_key_of(by: &api::Requester) -> Option<(AccessKeyId, u64)> {
     match by {
         api::Requester::Signed { access_key, secret_version, .. } => {

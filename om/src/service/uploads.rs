@@ -324,8 +324,8 @@ impl OmService {
                     FoundUpload::Open(_) => {
                         entry.allow_replacing(tables, Action::PutObject, &request.key)?
                     }
-                    // In these cases, the command writes nothing. It may return the reply of the
-                    // first completion again.
+                    // In these cases, the command writes nothing. It may replay the reply to the
+                    // original completion.
                     FoundUpload::Completed(_) | FoundUpload::Nothing => None,
                 };
                 if request.condition.probes() {

@@ -13,7 +13,7 @@ use super::bucket_access::BucketAccess;
 use super::calls::{Kind, ReadError, proposal_id, proposal_id_for_attempt, retry_on_conflict};
 use crate::convert::IntoApi;
 
-/// Returns the requested governance bypass, if the requester has the permission for it. Otherwise,
+/// Returns the requested governance bypass, if the requester is authorized to use it. Otherwise,
 /// the request continues without a bypass, and fails if the version is locked.
 pub(super) fn granted(asked: Bypass, may: impl FnOnce(Action) -> bool) -> Bypass {
     match asked {

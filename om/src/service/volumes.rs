@@ -36,7 +36,7 @@ enum Access {
     Owner,
 }
 
-/// Requester of a call about volumes.
+/// Requester of a volume operation.
 struct Viewer {
     identity: Identity,
     is_admin: bool,
@@ -76,7 +76,7 @@ fn show(
 }
 
 impl OmService {
-    /// Identifies the requester, who needs the permission to list buckets.
+    /// Identifies the requester, who needs permission to list buckets.
     fn viewer(
         &self,
         tables: &dyn ReadTables,

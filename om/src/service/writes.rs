@@ -397,7 +397,7 @@ impl OmService {
     }
 
     /// Adds the object's expiration date, according to the bucket's lifecycle rules. An object that
-    /// is no longer the current version gets none.
+    /// is no longer the current version has no expiration date.
     pub(super) fn with_end(
         &self,
         rules: Option<Rules>,

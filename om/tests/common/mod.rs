@@ -1,5 +1,5 @@
 //! A single-member OM that stores its data in a directory and uses an in-memory SCM.
-#![expect(dead_code, reason = "each test file uses its share")]
+#![expect(dead_code, reason = "each test file uses only some of these helpers")]
 
 mod scm;
 

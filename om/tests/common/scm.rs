@@ -91,7 +91,7 @@ impl Scm for FakeScm {
     ) -> Result<ContainerLocations, CallError<Never>> {
         self.here()?;
         if self.cannot_locate.load(Ordering::SeqCst) {
-            return Err(CallError::unavailable("nobody knows"));
+            return Err(CallError::unavailable("locations are unavailable"));
         }
         let locate = |container: ContainerId| ContainerLocation {
             container,
@@ -133,7 +133,7 @@ impl Scm for FakeScm {
     }
 
     async fn overview(&self, _: CallContext, (): ()) -> Result<ScmOverview, CallError<Never>> {
-        Err(CallError::unavailable("not asked by an OM"))
+        Err(CallError::unavailable("the OM never makes this call"))
     }
 
     async fn datanodes(
@@ -141,7 +141,7 @@ impl Scm for FakeScm {
         _: CallContext,
         (): (),
     ) -> Result<Vec<DatanodeInfo>, CallError<Never>> {
-        Err(CallError::unavailable("not asked by an OM"))
+        Err(CallError::unavailable("the OM never makes this call"))
     }
 
     async fn pipelines(
@@ -149,7 +149,7 @@ impl Scm for FakeScm {
         _: CallContext,
         (): (),
     ) -> Result<Vec<PipelineInfo>, CallError<Never>> {
-        Err(CallError::unavailable("not asked by an OM"))
+        Err(CallError::unavailable("the OM never makes this call"))
     }
 
     async fn containers(
@@ -157,15 +157,15 @@ impl Scm for FakeScm {
         _: CallContext,
         _: ContainerPageRequest,
     ) -> Result<ContainerPage, CallError<Never>> {
-        Err(CallError::unavailable("not asked by an OM"))
+        Err(CallError::unavailable("the OM never makes this call"))
     }
 
     async fn leave_safe_mode(&self, _: CallContext, (): ()) -> Result<(), CallError<Never>> {
-        Err(CallError::unavailable("not asked by an OM"))
+        Err(CallError::unavailable("the OM never makes this call"))
     }
 
     async fn roles(&self, _: CallContext, (): ()) -> Result<RaftStatus, CallError<Never>> {
-        Err(CallError::unavailable("not asked by an OM"))
+        Err(CallError::unavailable("the OM never makes this call"))
     }
 
     async fn transfer_leadership(
@@ -173,6 +173,6 @@ impl Scm for FakeScm {
         _: CallContext,
         _: TransferLeadership,
     ) -> Result<(), CallError<TransferRejected>> {
-        Err(CallError::unavailable("not asked by an OM"))
+        Err(CallError::unavailable("the OM never makes this call"))
     }
 }

@@ -23,11 +23,11 @@ pub enum PathConflict {
     #[n(3)]
     #[error("the key has an empty component, or one that is . or ..")]
     InvalidPath,
-    /// The new name of a directory is inside the directory itself.
+    /// The destination is inside the directory being renamed.
     #[n(4)]
     #[error("a directory cannot be moved into itself")]
     IntoItself,
-    /// The parent directory of a directory's new name does not exist.
+    /// The parent of the destination directory does not exist.
     #[n(5)]
     #[error("the parent directory of the new name does not exist")]
     ParentMissing,

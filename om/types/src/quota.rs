@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-/// Limits for the content of a volume or a bucket. `None` means unlimited.
+/// Storage limits of a volume or bucket. `None` means unlimited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Encode, Decode)]
 pub struct Quota {
     #[n(0)]
@@ -11,7 +11,7 @@ pub struct Quota {
     pub objects: Option<u64>,
 }
 
-/// Content of a volume or a bucket.
+/// Storage used by a volume or bucket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Encode, Decode)]
 pub struct Usage {
     /// Total size of all versions and of the parts of unfinished uploads, before encryption and

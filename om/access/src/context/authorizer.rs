@@ -89,8 +89,9 @@ impl<'s> Authorizer<'s> {
         })
     }
 
-    /// Checks a write or delete of the key, without reading the current object. If only the
-    /// bucket's ACL allows the action, returns a condition that the command must enforce.
+    /// Checks a write or delete of the key, without reading the current object. If the action is
+    /// allowed solely because of the bucket's ACL, returns a condition that the command must
+    /// enforce.
     pub fn allow_replacing(
         &self,
         action: Permission,
@@ -195,8 +196,8 @@ impl<'s> Authorizer<'s> {
         let request =
             Request { caller, action: action.into(), resource: &resource, context, known };
         let decision = decide(&request, &policies);
-        // A service acts on behalf of others. Statements that apply to everybody are meant for
-        // clients, so a service needs a statement that names it.
+        // A service acts on behalf of others. A wildcard principal covers only clients, so a
+        // statement must name the service explicitly.
         let is_meant = || {
             policy.is_some_and(|parsed| {
                 matches!(

@@ -32,7 +32,7 @@ fn the_acls_of_a_bucket_and_its_objects_are_independent() {
     }
     assert!(
         !photos.may_at("bob", DeleteObjectVersion, "public"),
-        "only the owner may delete a version for good"
+        "only the owner may permanently delete a version"
     );
 }
 

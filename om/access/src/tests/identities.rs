@@ -1,4 +1,5 @@
-//! Tests which identity the owner of an access key has, and what its policies allow in its account.
+//! Tests how access keys resolve to identities, and what policies allow those identities to do in
+//! their account.
 
 use om_core::iam::Simulation;
 use types::IamValue;

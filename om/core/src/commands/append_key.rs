@@ -152,8 +152,7 @@ impl AppendKey {
         if parts.is_empty() {
             let whole = row.head.checksum.as_ref().map(|whole| whole.checksum.clone());
             let first = PartNumber::new(1).ok_or(AppendKeyRejected::TooManyParts)?;
-            // An object that was not written in parts was encrypted as a single stream, with the
-            // object's salt.
+            // A single-part object was encrypted as a single stream, with the object's salt.
             parts.push(PartEntry {
                 number: first,
                 size: row.head.size,

@@ -34,9 +34,8 @@ pub enum KmsKeyChange {
 pub enum ChangeKmsKeyRejected {
     #[n(0)]
     NoSuchKey,
-    /// The key has been rotated in the meantime, so the new version no longer has the next version
-    /// number. The key material is encrypted for a specific number, so the caller must encrypt it
-    /// again.
+    /// The key was rotated concurrently, so the proposed version number is out of date. The
+    /// encrypted key material is bound to its version number, so the caller must encrypt it again.
     #[n(1)]
     NotTheNextVersion,
     #[n(2)]

@@ -279,7 +279,7 @@ mod tests {
             om.write(bucket, name, [(number as u64 + 2, 10)]);
             assert_eq!(of_key(&om, bucket, name), [inherited], "{name}");
         }
-        assert_eq!(of_key(&om, bucket, "before"), [], "what was there stays as it is");
+        assert_eq!(of_key(&om, bucket, "before"), [], "existing keys are unchanged");
         om.check();
     }
 

@@ -50,7 +50,7 @@ pub struct CompleteUpload {
     /// Source of the change for event notifications. `None` if the bucket has no notifications.
     #[n(9)]
     pub origin: Option<Origin>,
-    /// `None` allows the object to replace any other.
+    /// `None` allows the object to replace any existing object.
     #[n(10)]
     pub replace_limit: Option<ReplaceLimit>,
 }

@@ -162,7 +162,7 @@ fn checksum_of(source: &KeyHead, span: Span) -> (Option<Checksum>, Option<RangeS
     )
 }
 
-/// Returns the ETag of the new part. If the whole source is copied and was not written in parts,
+/// Returns the ETag of the new part. If the whole source is copied and is a single-part object,
 /// this is the MD5 of its bytes. Otherwise, it is a digest of the source's ETag and the range. This
 /// is sufficient, because clients only expect different parts to have different ETags.
 fn etag_of(source: &KeyHead, span: Span) -> ETag {

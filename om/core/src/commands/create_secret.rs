@@ -134,7 +134,7 @@ mod tests {
             namespace::access_key(&om.tables, &AccessKeyId(key.into())).expect("memory").is_some()
         };
         assert!(!has(&om, "AK") && has(&om, "BK") && has(&om, "DK"));
-        om.apply(rotate("ada", "CK")).expect("room again");
+        om.apply(rotate("ada", "CK")).expect("the account is below its key limit again");
         om.check();
     }
 }

@@ -234,7 +234,7 @@ mod tests {
         };
         let ada = || UserId("ada".into());
         let change = |change| ChangeIam { account: ada(), change, now: Timestamp(6) };
-        om.apply(change(IamChange::CreateUser(new.clone()))).expect("a new one");
+        om.apply(change(IamChange::CreateUser(new.clone()))).expect("the name is unused");
         assert_eq!(
             om.apply(delete("ada")),
             Err(DeleteAccountRejected::Has(AccountResource::Users))
@@ -244,7 +244,7 @@ mod tests {
             new,
             text: r#"{"Version": "2012-10-17", "Statement": []}"#.into(),
         };
-        om.apply(change(policy)).expect("a new one");
+        om.apply(change(policy)).expect("the name is unused");
         assert_eq!(
             om.apply(delete("ada")),
             Err(DeleteAccountRejected::Has(AccountResource::Policies))

@@ -58,7 +58,7 @@ impl DeleteKeys {
         let limits = self.replace_limits.unwrap_or_default();
         let limits = limits.iter().map(Option::as_ref).chain(std::iter::repeat(None));
         // Ignore deletions beyond the limit. Only a leader running another release could propose
-        // that many. It gets fewer results than it expects, and reports an error.
+        // that many. That leader gets fewer results than it expects, and reports an error.
         let mut deletions: Vec<_> =
             (0..Sequence::PER_ENTRY).zip(self.deletions.iter().zip(limits)).collect();
         if bucket.id.is_file_system() {

@@ -54,8 +54,8 @@ pub enum VersionExpiry {
     /// Expires the current version like a deletion without a version id.
     #[n(0)]
     Current,
-    /// Deletes a noncurrent version permanently if the key has at least `newer` noncurrent objects
-    /// that are newer than this version.
+    /// Permanently deletes a noncurrent version if the key has at least `newer` more recent
+    /// noncurrent versions, not counting delete markers.
     #[n(1)]
     Noncurrent {
         #[n(0)]
@@ -238,9 +238,9 @@ impl<'a> ExpiryContext<'a> {
         row.head.lock.is_some_and(|lock| lock.holds(self.certain, Bypass::No))
     }
 
-    /// Returns whether at least `newer` noncurrent objects are newer than this version. A count
-    /// that is high enough for one version is also high enough for the key's older versions, so it
-    /// is reused for them.
+    /// Returns whether at least `newer` noncurrent objects are newer than this version. If this is
+    /// true for one version, it is also true for all older versions of the key, so the count is
+    /// cached.
     fn has_newer(
         &mut self,
         tables: &dyn ReadTables,

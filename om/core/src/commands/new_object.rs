@@ -19,7 +19,7 @@ pub(super) struct NewObject {
     pub(super) size: u64,
     pub(super) etag: ETag,
     pub(super) pieces: Vec<Piece>,
-    /// Empty if the object was written as a whole.
+    /// Empty for a single-part object.
     pub(super) parts: Vec<PartEntry>,
     /// `false` if the pieces were taken from a row with inconsistent sizes (see
     /// [`sizes`](crate::sizes)).

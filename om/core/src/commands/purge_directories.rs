@@ -10,9 +10,9 @@ use crate::paths::contents_of;
 use crate::rows::{KeyRow, be64, keys_under};
 use crate::tables::{DELETED_DIRECTORIES, KEYS};
 
-/// Removes up to `limit` rows below deleted directories, and frees the blocks of the files. A
-/// subdirectory becomes a deleted directory itself. Returns the number of removed rows, which is 0
-/// if no deleted directory is left.
+/// Removes up to `limit` rows below deleted directories, and frees the blocks of the files. Each
+/// subdirectory is in turn marked as deleted. Returns the number of removed rows, which is 0 if no
+/// deleted directory is left.
 ///
 /// This also works if the bucket itself has been deleted. Clients can no longer reach these rows,
 /// so there are no events about them.

@@ -9,8 +9,8 @@ use crate::rows::ReclaimKey;
 use crate::tables::DELETED;
 
 /// Removes rows from the [`DELETED`] table. The OM proposes this command only after the SCM has
-/// durably recorded the blocks. In the reverse order, a crash between the two steps would leak the
-/// blocks.
+/// durably recorded the blocks. If the order were reversed, a crash between the two steps would
+/// leak the blocks.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct RemoveReclaimed {
     #[n(0)]

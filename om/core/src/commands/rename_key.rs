@@ -26,8 +26,8 @@ use crate::versions;
 /// a version that shares the blocks.
 ///
 /// In a file system bucket, a directory moves with its contents. The rows of its contents stay the
-/// same. The new parent directories record the length of the longest path below them, so their rows
-/// change if a moved path is longer.
+/// same. Each directory records the length of the longest path below it, so the rows of the
+/// destination's ancestors may need updating.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct RenameKey {
     #[n(0)]
@@ -40,7 +40,7 @@ pub struct RenameKey {
     pub key: ObjectKey,
     #[n(4)]
     pub condition: WriteCondition,
-    /// Conditions on the current object under the new name, if there is one.
+    /// Conditions on the current object at the destination key, if there is one.
     #[n(5)]
     pub conditions: ReadConditions,
     /// Owner of the delete marker. `None` means the owner of the bucket.
@@ -68,7 +68,7 @@ pub enum RenameKeyRejected {
     NoSuchSource,
     #[n(2)]
     PreconditionFailed(#[n(0)] Option<Precondition>),
-    /// The condition requires an object under the new name, and there is none.
+    /// The condition requires an object at the destination key, but none exists.
     #[n(3)]
     NoSuchKey,
     #[n(4)]

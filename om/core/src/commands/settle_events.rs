@@ -213,7 +213,7 @@ mod tests {
         let [_, (_, row), (_, other)] = notifications::waiting(&om.tables, "moved", 9)
             .expect("memory")
             .try_into()
-            .expect("a test and two more");
+            .expect("a test event and two other events");
         assert_eq!(
             (row.kind, row.at, row.size, row.class.as_deref()),
             (EventKind::Moved, Timestamp(9), Some(10), Some("COLD"))
@@ -252,7 +252,7 @@ mod tests {
         let [_, (_, row)] = notifications::waiting(&om.tables, "all", 9)
             .expect("memory")
             .try_into()
-            .expect("a test and one more");
+            .expect("a test event and one other event");
         assert_eq!(
             (row.size, row.etag, row.version, row.origin),
             (Some(10), Some(made.etag), made.version, Some(origin))

@@ -63,7 +63,7 @@ pub struct CopySource {
     pub authorized: Option<Box<AuthorizedSnapshot>>,
 }
 
-/// A session that ends, and the log entry that ends it.
+/// The session being ended, and the log entry that ends it.
 pub(super) struct SessionEnd {
     pub(super) session: Session,
     pub(super) log: LogIndex,
@@ -136,7 +136,7 @@ pub(super) fn sort_blocks(session: &SessionRow, named: &[CommittedBlock]) -> Opt
     assert_eq!(
         pieces.len() + left.len(),
         handed_out,
-        "a session's block is either linked or freed"
+        "each block of a session must be either linked or freed"
     );
     Some(Sorted { pieces, unused: left.into_iter().collect(), stored })
 }

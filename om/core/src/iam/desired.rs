@@ -71,8 +71,8 @@ impl From<StorageFault> for PlanError {
 /// Returns the changes in the order in which they must be made. `new_id` generates the ids of new
 /// identities.
 ///
-/// Changes that restrict an identity come before those that give it more permissions. If the plan
-/// is interrupted, the identity never has more permissions than configured.
+/// Changes that remove permissions come before changes that grant them. If the plan is interrupted,
+/// the identity never has more permissions than configured.
 pub fn plan(
     tables: &dyn ReadTables,
     account: &UserRow,

@@ -96,8 +96,8 @@ pub fn split_arn(arn: &str, kind: Kind) -> Option<(&str, &str, &str)> {
     (!name.is_empty()).then_some((account, path, name))
 }
 
-/// Returns the number that a new account gets, unless another account already has this number. It
-/// depends only on the account's id, so ARNs are known before the account exists.
+/// Returns the preferred number for a new account, which is assigned unless it is already taken.
+/// The number depends only on the account's id, so ARNs can be predicted before the account exists.
 pub(crate) fn preferred_number(account: &UserId) -> AccountNumber {
     let hash = account.0.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3)

@@ -40,7 +40,10 @@ pub(super) fn check_bucket(
         })?;
     }
     if seen <= MAX_ROWS && there != row.usage {
-        found.push(format!("{} has {there:?}, but its row says {:?}", bucket.id, row.usage));
+        found.push(format!(
+            "{} has an actual usage of {there:?}, but its row records {:?}",
+            bucket.id, row.usage
+        ));
     }
     Ok(())
 }
@@ -118,9 +121,10 @@ pub(super) fn usage_is_exact(
         let BucketId(id) = bucket.id;
         let there = counted.get(&id).copied().unwrap_or_default();
         match rows.remove(&id) {
-            Some(row) if row.usage != there => {
-                found.push(format!("{} has {there:?}, but its row says {:?}", bucket.id, row.usage))
-            }
+            Some(row) if row.usage != there => found.push(format!(
+                "{} has an actual usage of {there:?}, but its row records {:?}",
+                bucket.id, row.usage
+            )),
             Some(row) if row.volume != bucket.volume => {
                 found.push(format!("the usage of {} belongs to another volume", bucket.id))
             }

@@ -54,8 +54,8 @@ pub struct CompletedScan {
     /// Index of the log entry that set the rules for this scan.
     pub rules: LogIndex,
     pub began: Timestamp,
-    /// Whether nothing was due. Otherwise, the bucket must be scanned again: a delete marker
-    /// becomes due once all older versions of its key have expired.
+    /// Whether the scan found nothing due. If it found something, the bucket must be scanned again:
+    /// a delete marker becomes due once all older versions of its key have expired.
     pub found_nothing: bool,
 }
 

@@ -54,7 +54,8 @@ pub fn list_buckets(
     buckets_under(tables, USER_BUCKETS, &owned, prefix, after, limit)
 }
 
-/// Lists the buckets in an index table whose row keys are `inside` followed by the bucket's name.
+/// Lists the buckets in an index table. Each row key consists of the prefix `inside` and a bucket
+/// name.
 fn buckets_under(
     tables: &dyn ReadTables,
     table: Table,

@@ -222,7 +222,7 @@ mod tests {
     use crate::testing::{Namespace, key};
     use types::VersionId;
 
-    /// Returns a bucket with three versions of each key, and a delete marker on every second key.
+    /// Returns a bucket with three versions of each key, and a delete marker on every other key.
     /// The buckets before and after this one must not appear in listings.
     fn bucket_of(keys: &[&str]) -> (Namespace, BucketId) {
         let mut om = Namespace::with_users(["ada"]);

@@ -136,7 +136,7 @@ pub(crate) fn count_missing_directories(
         as u64)
 }
 
-/// Returns whether a file system bucket can have this key.
+/// Returns whether this key is valid in a file system bucket.
 fn is_path(key: &str) -> bool {
     let path = key.strip_suffix('/').unwrap_or(key);
     path.split('/').all(|name| !matches!(name, "" | "." | ".."))
@@ -271,9 +271,9 @@ fn new_directory(
     let key = ObjectKey::parse(path).map_err(|error| malformed(KEYS, &error.to_string()))?;
     let KeyHead { sequence, modified, owner, .. } = &child.head;
     let native_acl = native_acl::inherited(tables, bucket, &key, owner)?;
-    // A key is too short to contain that many directories. A higher ordinal would produce an id
-    // that belongs to the next log entry, and two directories with the same id would share their
-    // contents.
+    // The key length limit keeps the number of directories below this bound. A higher ordinal would
+    // produce an id that belongs to the next log entry, and two directories with the same id would
+    // share their contents.
     assert!(ordinal < ReserveIds::COUNT, "a key has {ordinal} missing directories");
     let head = KeyHead {
         object: ObjectId(ReserveIds::first(sequence.log()).0 + ordinal),

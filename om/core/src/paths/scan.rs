@@ -59,7 +59,7 @@ struct OpenDirectory {
 }
 
 /// A depth-first walk through the tree of a file system bucket. A directory comes before its
-/// contents, which is the order of the keys.
+/// contents, which matches key order.
 struct TreeWalk<'t> {
     tables: &'t dyn ReadTables,
     bucket: BucketId,

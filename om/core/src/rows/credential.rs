@@ -96,14 +96,14 @@ pub struct CredentialRow {
     /// Session tags. They take precedence over the tags of the role or user.
     #[n(8)]
     pub tags: Tags,
-    /// Claims of the identity provider about the user, by condition key.
+    /// The identity provider's claims about the user, by condition key.
     #[n(9)]
     pub claims: Vec<(String, Vec<String>)>,
     /// ARN of the identity provider.
     #[n(10)]
     pub provider: Option<String>,
-    /// Access key that signed the request for this credential. Set only if the credential becomes
-    /// invalid together with that key.
+    /// Access key that signed the request for this credential. Set only if the credential is
+    /// invalidated when that key is revoked.
     #[n(11)]
     pub parent: Option<AccessKeyId>,
     #[n(12)]

@@ -65,9 +65,9 @@ pub enum Scheme {
 pub struct Encryption {
     #[n(0)]
     pub scheme: Scheme,
-    /// Salt of the object's stream if the object was written as a whole. In a multipart upload and
-    /// its completed object, each part has its own salt, and this one is used only for the ETag and
-    /// the key check.
+    /// Salt of the object's stream for a single-part object. In a multipart upload and its
+    /// completed object, each part has its own salt, and this one is used only for the ETag and the
+    /// key check.
     #[n(1)]
     pub salt: Salt,
 }

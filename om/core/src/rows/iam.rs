@@ -6,7 +6,7 @@ use minicbor::{Decode, Encode};
 use om_types::{AccessKeyId, NamedPolicy, UserId};
 use types::{LogIndex, Timestamp};
 
-/// Account number in ARNs. It has twelve digits.
+/// Twelve-digit account number used in ARNs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 #[cbor(transparent)]
 pub struct AccountNumber(pub u64);
@@ -155,7 +155,7 @@ pub struct ManagedPolicyRow {
     pub tags: Tags,
     #[n(7)]
     pub versions: Vec<PolicyVersion>,
-    /// Number of the default version, which is in force.
+    /// Number of the default version, which is the version in effect.
     #[n(8)]
     pub default: u32,
     /// Highest version number so far.

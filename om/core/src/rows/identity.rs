@@ -93,7 +93,7 @@ impl AccessKeyRow {
     }
 }
 
-/// Source of an access key that the OM did not create at a user's request.
+/// Source of an access key that was not generated at a user's request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub enum AccessKeySource {

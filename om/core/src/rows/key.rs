@@ -139,7 +139,7 @@ pub struct KeyBody {
     /// object, or the stored size if the object is encrypted.
     #[n(1)]
     pub pieces: Vec<Piece>,
-    /// Empty if the object was written as a whole.
+    /// Empty for a single-part object.
     #[n(2)]
     pub parts: Vec<PartEntry>,
     /// `None` if the object is not encrypted.

@@ -8,10 +8,10 @@ use types::{SteadyTime, Timestamp};
 pub(crate) const SEAL_CHECK: &[u8] = b"seal check";
 /// Index of the log entry that last changed the access logging of a bucket.
 pub(crate) const LOGS_CHANGED: &[u8] = b"access logs changed";
-/// Time that the leader recorded last.
+/// Time most recently recorded by the leader.
 pub(crate) const RECORDED_TIME: &[u8] = b"recorded time";
-/// Default retentions never start before this time. A default retention that starts later advances
-/// it. When the leader records its time, this time is reset to the recorded time.
+/// Lower bound on the start time of default retention periods. It advances whenever such a period
+/// starts at a later time, and is reset to the recorded time whenever the leader records its time.
 pub(crate) const LOCK_CLOCK: &[u8] = b"lock clock";
 /// Exists if the usage of every bucket is known. It is set once the buckets that were created by
 /// earlier releases have been counted ([`CountUsage`](crate::CountUsage)).
@@ -19,14 +19,14 @@ pub(crate) const USAGE_COUNTED: &[u8] = b"usage counted";
 /// Id of the first bucket that has not been counted yet. Exists only during the first count.
 pub(crate) const NEXT_UNCOUNTED: &[u8] = b"next uncounted bucket";
 
-/// A time that a leader considered correct, and the reading of its steady clock at that moment.
+/// A time that a leader considered correct, and the reading of its monotonic clock at that moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 pub struct RecordedTime {
     #[n(0)]
     pub time: Timestamp,
     #[n(1)]
     pub steady: SteadyTime,
-    /// Boot id of the machine. The steady clock restarts with every boot, so two readings are
+    /// Boot id of the machine. The monotonic clock restarts with every boot, so two readings are
     /// comparable only if their boot ids are equal.
     #[n(2)]
     pub boot: u64,

@@ -34,18 +34,19 @@ impl Real {
     pub(crate) fn apply<C: Proposal>(&mut self, command: C) -> Result<C::Reply, C::Rejected> {
         self.log += 1;
         let bytes = tables::encode(&command.into());
-        let command: Command = tables::decode(&bytes, "command").expect("what was encoded");
+        let command: Command =
+            tables::decode(&bytes, "command").expect("the encoded value decodes");
         let mut changes = EntryChanges::default();
         let answer = command
             .apply_recorded(LogIndex(self.log), &mut self.tables, Some(&mut changes))
             .expect("memory does not fail");
-        for change in changes.decode().expect("what was recorded") {
+        for change in changes.decode().expect("the recorded changes decode") {
             match change {
                 NamespaceChange::Put(item) => self.follower.insert(item.id(), item),
                 NamespaceChange::Delete(id) => self.follower.remove(&id),
             };
         }
-        C::answer(&answer).expect("what was encoded")
+        C::answer(&answer).expect("the encoded value decodes")
     }
 
     fn new() -> Self {

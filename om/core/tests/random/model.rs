@@ -580,7 +580,7 @@ impl Model {
         self.ending.retain(|at, _| at.bucket != bucket);
     }
 
-    #[expect(clippy::too_many_arguments, reason = "a commit has as many")]
+    #[expect(clippy::too_many_arguments, reason = "mirrors the parameters of a commit")]
     fn commit(
         &mut self,
         real: &mut Real,

@@ -199,7 +199,7 @@ fn a_policy_is_public_as_its_row_says() {
         if is_public("Allow") != (*wanted == "yes") {
             wrong.push(format!("line {line}: wanted {wanted}: {why}"));
         }
-        assert!(!is_public("Deny"), "line {line}: a denial makes no policy public");
+        assert!(!is_public("Deny"), "line {line}: a `Deny` never makes a policy public");
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
