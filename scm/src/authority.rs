@@ -1,7 +1,7 @@
 //! The cluster's certificate authority, which is stored in the rows and used by every member of the
 //! group.
 //!
-//! The authority is sealed under a key derived from the join token. Anyone who may enroll members
+//! The authority is encrypted with a key derived from the join token. Anyone who may enroll members
 //! has that token anyway. The token is in the configuration, so an SCM's disk alone does not reveal
 //! the authority.
 
@@ -24,8 +24,8 @@ use crate::ScmCore;
 /// a single process does not need them.
 #[derive(Debug, Clone)]
 pub struct AuthorityParts {
-    /// Join tokens that are valid now. A new authority is sealed under the first one. To open a
-    /// stored authority, all of them are tried.
+    /// Currently valid join tokens. A new certificate authority is encrypted with the first token.
+    /// Decryption tries each token in turn.
     pub join_tokens: Vec<JoinToken>,
     /// Authority that the first member generated for its own certificate. The cluster adopts it,
     /// unless the cluster has already been initialized.
@@ -44,7 +44,7 @@ pub enum SealError {
     Damaged,
 }
 
-/// Domain separation: the sealing key and the ciphertext cannot be used for any other purpose.
+/// Domain separation: the encryption key and the ciphertext cannot be used for any other purpose.
 const PURPOSE: &[u8] = b"trioxide scm authority 1";
 
 fn sealing_key(token: &JoinToken) -> Result<LessSafeKey, SealError> {
@@ -57,7 +57,7 @@ fn sealing_key(token: &JoinToken) -> Result<LessSafeKey, SealError> {
     ))
 }
 
-/// Seals the authority as `nonce | ciphertext | tag`.
+/// Encrypts the certificate authority as `nonce | ciphertext | tag`.
 pub(crate) fn seal(
     ca: &ClusterCa,
     tokens: &[JoinToken],
@@ -110,7 +110,7 @@ pub enum StoredAuthorityError {
     Sealed(#[from] SealError),
 }
 
-/// The certificate authority of this process, opened when it is first needed.
+/// The certificate authority of this process, decrypted on first use.
 #[derive(Debug, Default)]
 pub(crate) struct OpenAuthority(OnceLock<ClusterCa>);
 

@@ -53,8 +53,8 @@ pub struct Config {
     pub copies_per_datanode: u32,
     /// Time after which a repair that has had no effect is requested again.
     pub repair_within: Duration,
-    /// Share of the written containers that must have a reported replica before safe mode ends, in
-    /// hundredths of a percent.
+    /// Fraction of the written containers that must have a reported replica before safe mode ends,
+    /// in hundredths of a percent.
     pub safe_mode_containers_per_10_000: u32,
     /// Number of datanodes that must have reported before safe mode ends.
     pub safe_mode_datanodes: u32,
@@ -67,7 +67,7 @@ pub struct Config {
 pub struct TokenKeySettings {
     /// Age at which a key is rotated.
     pub rotate_after: Duration,
-    /// Time between the creation of a key and its first use for sealing, during which all datanodes
+    /// Time between the creation of a key and its first use for signing, during which all datanodes
     /// receive the key.
     pub activate_after: Duration,
     /// How long a key is kept after its successor has come into use. It must exceed the maximum

@@ -147,7 +147,7 @@ pub struct ScmOverview {
     /// Containers without any replica.
     #[n(8)]
     pub missing: u64,
-    /// Blocks that are still to be deleted on datanodes.
+    /// Blocks awaiting deletion on datanodes.
     #[n(9)]
     pub blocks_to_delete: u64,
     /// Damaged blocks that have not been repaired yet, summed over all replicas.

@@ -33,7 +33,7 @@ pub struct BlockRange {
 pub struct LeasedBlocks {
     #[n(0)]
     pub ranges: Vec<BlockRange>,
-    /// When the lease expires, by the SCM's clock. Used only by OMs from earlier versions.
+    /// When the lease expires, by the SCM's clock. Used only by OMs running earlier releases.
     #[n(1)]
     pub expires: Timestamp,
     /// Duration of the lease, counted from when the OM sent the call. After that, the OM must not

@@ -2,7 +2,7 @@
 //!
 //! Datanodes register and send heartbeats. The replies contain commands for them ([`Order`]). The
 //! OM leases blocks in batches, locates containers, and reports blocks to delete. Both also receive
-//! token keys: the OM uses them to seal [`token::BlockToken`]s, and datanodes use them to open
+//! token keys: the OM uses them to sign [`token::BlockToken`]s, and datanodes use them to verify
 //! these tokens.
 
 mod admin;
@@ -41,8 +41,8 @@ rpc::service! {
         3 lease_blocks(LeaseBlocks) -> LeasedBlocks, rejects LeaseRejected, from [Om];
         /// Returns the datanodes that currently hold these containers.
         4 locate_containers(LocateContainers) -> ContainerLocations, rejects Never, from [Om];
-        /// Returns the keys for block tokens; see [`token::TokenKeys::sealing`] for the one to seal
-        /// with.
+        /// Returns the keys for block tokens. [`token::TokenKeys::sealing`] selects the signing
+        /// key.
         5 token_keys(()) -> token::TokenKeys, rejects Never, from [Om];
         /// Queues unreferenced blocks for deletion. The queue is durable when the call returns.
         6 delete_blocks(DeleteBlocks) -> (), rejects Never, from [Om];

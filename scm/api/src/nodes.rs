@@ -121,10 +121,11 @@ pub enum ReplicaState {
     /// Closed through the pipeline's log, so it is identical to every other closed replica.
     #[n(1)]
     Closed,
-    /// Closed by the datanode alone because the pipeline is gone. It may lack the last commits.
+    /// Closed unilaterally by the datanode because the pipeline is gone. The replica may lack the
+    /// latest commits.
     #[n(2)]
     QuasiClosed,
-    /// May lack blocks without the datanode being aware of it.
+    /// The replica may be missing blocks that the datanode cannot identify.
     #[n(3)]
     Unhealthy,
 }
@@ -173,7 +174,7 @@ pub struct HeartbeatReply {
 
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, thiserror::Error)]
 pub enum HeartbeatRejected {
-    /// This leader does not know the sender's process. The datanode must register again.
+    /// This leader has no registration for the sender's process. The datanode must register again.
     #[n(0)]
     #[error("datanode is not registered with this leader")]
     NotRegistered,

@@ -1,9 +1,10 @@
 //! Block tokens. Datanodes require one for every read and write of a block.
 //!
 //! A token is bound to one target, one kind of access, a length and an expiry time. It is
-//! authenticated with HMAC-SHA256, and the SCM rotates the key. The OM seals tokens for its
-//! clients. Datanodes open them, and seal short-lived ones for each other when they copy a replica.
-//! Tokens are bearer tokens: their content is not secret, but anyone who has one can use it.
+//! authenticated with HMAC-SHA256, and the SCM rotates the key. The OM signs ("seals") tokens for
+//! its clients. Datanodes verify ("open") them, and sign short-lived tokens for each other when
+//! they copy a replica. Tokens are bearer tokens: their content is not secret, but anyone who has
+//! one can use it.
 
 use std::fmt;
 
@@ -48,7 +49,7 @@ pub struct BlockToken {
     pub caller: String,
 }
 
-/// A key that seals tokens.
+/// A token signing key.
 #[derive(Clone, PartialEq, Eq, Encode, Decode)]
 pub struct TokenKey {
     #[n(0)]
@@ -56,7 +57,7 @@ pub struct TokenKey {
     #[n(1)]
     #[cbor(with = "minicbor::bytes")]
     pub secret: [u8; 32],
-    /// Members from earlier versions check these two dates to decide whether a key is valid.
+    /// Members running earlier releases check these two dates to decide whether a key is valid.
     /// Current versions leave this decision to the SCM, because clocks may differ, and set both
     /// dates to the distant future.
     #[n(2)]
@@ -104,7 +105,7 @@ pub enum TokenRefused {
 }
 
 const TAG_BYTES: usize = 16;
-/// Maximum size of a sealed token. Real tokens are about 70 bytes long.
+/// Maximum size of a signed token. Real tokens are about 70 bytes long.
 const MAX_SEALED: usize = 512;
 
 #[derive(Encode, Decode)]
@@ -143,8 +144,8 @@ impl BlockToken {
 }
 
 impl TokenKeys {
-    /// Returns the key to seal with. The SCM sends the OM only that key. Datanodes receive all
-    /// keys, and seal with the second newest, because other datanodes may not know the newest yet.
+    /// Returns the signing key. The SCM sends only that key to the OM. Datanodes receive all keys
+    /// and sign with the second newest, because other datanodes may not have the newest key yet.
     pub fn sealing(&self) -> Option<&TokenKey> {
         match self.keys.as_slice() {
             [.., before, _newest] => Some(before),
@@ -153,7 +154,7 @@ impl TokenKeys {
         }
     }
 
-    /// Returns the token, if one of these keys sealed it and it has not expired.
+    /// Returns the token, if one of these keys signed it and it has not expired.
     pub fn open(&self, sealed: &[u8], now: Timestamp) -> Result<BlockToken, TokenRefused> {
         if sealed.len() > MAX_SEALED {
             return Err(TokenRefused::Malformed);

@@ -16,7 +16,8 @@ use crate::rows::{DatanodeRow, superseded};
 pub struct HealthPolicy {
     /// Time without heartbeats after which a datanode gets no new pipelines, blocks or replicas.
     pub stale_after: Millis,
-    /// Time without heartbeats after which the replicas of a datanode are re-created on others.
+    /// Time without heartbeats after which the replicas of a datanode are re-created on other
+    /// datanodes.
     pub dead_after: Millis,
 }
 
@@ -32,9 +33,10 @@ pub enum ReplicaPhase {
     Open,
     /// Closed through the pipeline's log, so it is identical to every other closed replica.
     Closed,
-    /// Closed by the datanode alone. It holds the commits up to its commit index.
+    /// Closed unilaterally by the datanode. The replica contains all commits up to its commit
+    /// index.
     QuasiClosed,
-    /// May lack blocks without its datanode being aware of it.
+    /// The replica may be missing blocks that its datanode cannot identify.
     Unhealthy,
 }
 

@@ -202,7 +202,7 @@ mod tests {
         let pipeline = open_pipeline(&mut tables);
         let container = open_container(&mut tables, pipeline);
         assert_eq!(violations(&tables).expect("reads"), Vec::<String>::new());
-        let row = get::<ContainerRow>(&tables, container).expect("reads").expect("is there");
+        let row = get::<ContainerRow>(&tables, container).expect("reads").expect("the row exists");
         let row = ContainerRow { sequence: Some(7), ..row };
         [container, ContainerId(99)].into_iter().for_each(|id| put(&mut tables, id, &row));
         let found = violations(&tables).expect("reads").join("\n");

@@ -1,5 +1,5 @@
 //! State of the Storage Container Manager (datanodes, pipelines, containers, block ids, token keys
-//! and deletions), and the plans that follow from it.
+//! and deletions), and the plans derived from that state.
 //!
 //! There are two kinds of state, which are never mixed:
 //! - **Rows** are replicated through the Raft log. Only a [`Command`] changes them, and its `apply`

@@ -82,7 +82,7 @@ impl Containers {
                         scm.config().containers(),
                     )?;
                     if state.safe_mode != SafeMode::Off || !nodes.is_complete() {
-                        // Drop nothing while only some of the datanodes have reported.
+                        // Do not drop containers until the cluster view is complete.
                         plan.drop.clear();
                     }
                     Ok(plan)

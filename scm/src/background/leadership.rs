@@ -97,6 +97,6 @@ fn first_entry(scm: &ScmService) -> Result<Initialize, BecomeLeaderError> {
     let mut secret = [0; 32];
     scm.entropy().fill(&mut secret);
     // The first key can be used immediately. Until the datanodes know it, no blocks are leased, and
-    // therefore no tokens are sealed.
+    // therefore no tokens are signed.
     Ok(Initialize { id, now, authority, token_key: scm.config().token_keys().key(secret, now) })
 }

@@ -40,8 +40,8 @@ impl Reconcile for ReplicaRepair {
 
     async fn pass(&mut self, _now: Timestamp) -> Result<PassStatus<RepairReport>, PassError> {
         let scm = &*self.0;
-        // Confirm leadership first. A leader that has been replaced without noticing must not
-        // remove replicas while the new leader removes others.
+        // Confirm leadership first. A deposed leader must not remove some replicas while the new
+        // leader removes others.
         scm.leader().with(|_| ())?;
         scm.log().barrier().await?;
         let (plan, underway) = self.plan()?;
@@ -89,7 +89,10 @@ impl ReplicaRepair {
             let replication = self.0.config().replication;
             let change = AdoptContainers { replication, containers };
             let adopted = self.0.log().carry_out(change).await?;
-            warn!(adopted, "the log has lost entries: added containers that datanodes still hold");
+            warn!(
+                adopted,
+                "the log has lost entries; re-created the records of containers that datanodes still hold"
+            );
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Rotates the keys that seal block tokens.
+//! Rotates the keys that sign block tokens.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Calls that lease, locate and delete blocks, and the call that returns the token key for sealing.
+//! Calls that lease, locate and delete blocks, and the call that returns the token signing key.
 
 use rpc::{CallContext, CallError, Never};
 use scm_api::token::TokenKeys;
@@ -128,7 +128,8 @@ impl ScmService {
         request: DeleteBlocks,
     ) -> Result<(), CallError<Never>> {
         for (n, blocks) in (0u128..).zip(request.blocks.chunks(DELETED_PER_ENTRY)) {
-            // Each log entry of a large request has its own id, which is the same on a retry.
+            // Each log entry of a large request has its own id, which stays the same across
+            // retries.
             let id = RequestId::from_u128(cx.request_id.to_u128().wrapping_add(n));
             let change = commands::DeleteBlocks { blocks: blocks.to_vec() };
             let taken = self.log().propose(id, change, cx.deadline).await.map_err(refuse)?;

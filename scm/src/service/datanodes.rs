@@ -107,7 +107,7 @@ fn check_certificate<R>(peer: &Peer, name: &str) -> Result<(), CallError<R>> {
     }
 }
 
-/// Rejects the registration if another live process has the id or the endpoint that it claims.
+/// Rejects the registration if the claimed id or endpoint belongs to another live process.
 fn check_claim(
     request: &RegisterDatanode,
     rows: &[(DatanodeId, DatanodeRow)],
@@ -131,8 +131,8 @@ fn check_claim(
         row.rpc_endpoint == request.rpc_endpoint && Some(*id) != request.id && nodes.is_healthy(*id)
     };
     match rows.iter().find(holds_endpoint) {
-        // The same name at the same endpoint is the same machine with wiped disks, so its former
-        // process cannot be running.
+        // A registration with the same name and endpoint comes from the same machine with wiped
+        // disks, so its former process cannot be running.
         Some((_, row)) if row.name != request.name => Err(RegisterRejected::IdInUse),
         _ => Ok(()),
     }

@@ -54,7 +54,8 @@ impl ScmService {
     }
 }
 
-/// Any member can sign, not only the leader, because all of them have the authority.
+/// Any member can sign, not only the leader, because every member has the certificate authority's
+/// key.
 #[async_trait]
 impl Signer for ScmService {
     async fn join_tokens(&self) -> Vec<JoinToken> {

@@ -69,7 +69,7 @@ impl Trio {
             }
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
-        panic!("nobody leads");
+        panic!("no leader was elected");
     }
 
     async fn await_leader_to_be(&self, member: u64) {
@@ -79,7 +79,7 @@ impl Trio {
             }
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
-        panic!("member {member} does not lead");
+        panic!("member {member} is not the leader");
     }
 
     /// Sends one heartbeat from each datanode to the leader, and carries out the commands.
@@ -153,7 +153,8 @@ async fn a_new_leader_leases_other_blocks_once_datanodes_have_reported_to_it() {
 async fn a_follower_sends_callers_to_the_leader_and_leadership_moves_on_request() {
     let trio = Trio::start().await;
     let first = trio.await_leader().await;
-    let follower = trio.members.keys().copied().find(|id| *id != first).expect("two follow");
+    let follower =
+        trio.members.keys().copied().find(|id| *id != first).expect("there are two followers");
     let sent_on = trio.members[&follower].scm.token_keys(cx(), ()).await.expect_err("it follows");
     assert_eq!(sent_on, CallError::NotApplied(NotApplied::NotLeader(Some(endpoint(first)))));
 

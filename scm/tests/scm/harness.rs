@@ -218,7 +218,7 @@ impl Cluster {
         let request =
             scm_api::ContainerPageRequest { after: Some(ContainerId(id.0 - 1)), limit: 1 };
         let page = self.scm().containers(cx(), request).await.expect("answers");
-        page.containers.into_iter().next().expect("is there")
+        page.containers.into_iter().next().expect("the row exists")
     }
 
     /// Writes a block with `used` bytes to the container, on every datanode of its pipeline.

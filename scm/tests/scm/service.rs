@@ -214,7 +214,7 @@ async fn an_administrator_can_end_safe_mode() {
         cluster.add(name).await;
     }
     cluster
-        .until("only datanodes are awaited", async |cluster| {
+        .until("safe mode waits only for datanodes", async |cluster| {
             let safe_mode = cluster.scm().overview(cx(), ()).await.expect("answers").safe_mode;
             safe_mode.reasons == ["3 of 4 datanodes have reported"]
         })
@@ -232,9 +232,13 @@ async fn a_deletion_is_finished_only_after_every_replica_has_acknowledged_it() {
     cluster.write(range.container, range.pipeline, 1000);
     cluster.datanodes.get_mut("dn2").expect("known").holds_back_deletions = true;
     let blocks = vec![BlockId { container: range.container, local: range.first }];
-    cluster.scm().delete_blocks(cx(), DeleteBlocks { blocks }).await.expect("taken over");
     cluster
-        .until("every datanode got the order, and dn2 got it twice", async |cluster| {
+        .scm()
+        .delete_blocks(cx(), DeleteBlocks { blocks })
+        .await
+        .expect("the deletion is queued");
+    cluster
+        .until("every datanode got the command, and dn2 got it twice", async |cluster| {
             cluster.datanodes["dn2"].deletion_orders >= 2
                 && cluster.datanodes.values().all(|d| d.deletion_orders > 0)
         })
@@ -268,7 +272,11 @@ async fn an_empty_container_is_deleted_with_its_replicas() {
         })
         .await;
     let blocks = vec![BlockId { container: range.container, local: range.first }];
-    cluster.scm().delete_blocks(cx(), DeleteBlocks { blocks }).await.expect("taken over");
+    cluster
+        .scm()
+        .delete_blocks(cx(), DeleteBlocks { blocks })
+        .await
+        .expect("the deletion is queued");
     cluster
         .until("no replica is left", async |cluster| cluster.holders(range.container).is_empty())
         .await;
@@ -332,18 +340,18 @@ async fn the_id_and_endpoint_of_a_live_datanode_cannot_be_taken_over() {
     cluster.scm().register_datanode(cx(), copied).await.expect("its disks have moved");
 }
 
-/// Checks that the datanode can open a token that was sealed with the current key. Returns the id
+/// Checks that the datanode can verify a token that was signed with the current key. Returns the id
 /// of the key.
 async fn seals_a_token_that_opens(cluster: &Cluster) -> u32 {
     let now = Timestamp(0);
     let keys = cluster.scm().token_keys(cx(), ()).await.expect("answers");
-    let key = keys.sealing().expect("there is always one to seal with");
+    let key = keys.sealing().expect("there is always a signing key");
     let block = BlockId { container: types::ContainerId(1), local: 1 };
     let (target, expires) = (Target::Block(block), now + Millis(300_000));
     let token =
         BlockToken { target, access: Access::Read, max_length: 1, expires, caller: "om".into() };
     let opened = cluster.datanodes["dn1"].keys.open(&token.seal(key), now);
-    assert_eq!(opened, Ok(token), "the datanode opens what the OM seals");
+    assert_eq!(opened, Ok(token), "the datanode accepts tokens that the OM signs");
     key.id
 }
 
@@ -367,7 +375,7 @@ async fn datanodes_know_a_token_key_before_the_om_seals_with_it() {
         sealed_with.insert(seals_a_token_that_opens(cluster).await);
         sealed_with.len() == 3
     };
-    cluster.until("three keys have sealed", three).await;
+    cluster.until("three keys have been used for signing", three).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -407,7 +415,7 @@ async fn any_member_signs_certificates_with_the_authority_in_the_rows() {
     let name = NodeName::parse("dn1").expect("legal");
     let issued =
         cluster.scm().sign(PeerRole::Datanode, &name, request.csr()).await.expect("signed");
-    let identity = request.accept(&issued).expect("holds together");
+    let identity = request.accept(&issued).expect("the certificate matches the request");
     assert_eq!(identity.node().cluster, genesis.cluster());
     let renewed =
         cluster.scm().renew(identity.node(), KeyRequest::generate().expect("made").csr()).await;

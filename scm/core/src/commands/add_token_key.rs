@@ -1,4 +1,4 @@
-//! Rotation of the keys that seal block tokens.
+//! Rotation of the keys that sign block tokens.
 
 use minicbor::{Decode, Encode};
 use tables::{StorageFault, WriteTables};
@@ -51,7 +51,7 @@ impl Change for AddTokenKey {
             delete::<TokenKeyRow>(tables, *id);
         }
         let mut counters = Counters::read(tables)?;
-        // Ids come from this counter, which only grows. Processes seal tokens with the newest key,
+        // Ids come from this counter, which only grows. Processes sign tokens with the newest key,
         // which is the one with the highest id.
         assert!(
             self.after < Some(counters.token_key),
@@ -103,7 +103,7 @@ mod tests {
         rotate(1, Some(Vec::new())).apply(&mut tables).expect("applies");
         assert_eq!(ids(&tables), [1, 2]);
         rotate(2, Some(vec![1])).apply(&mut tables).expect("applies");
-        assert_eq!(ids(&tables), [2, 3], "an id is not used again");
+        assert_eq!(ids(&tables), [2, 3], "ids are never reused");
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Adds the containers whose rows were lost with the end of the log.
+//! Re-creates container rows that were lost when the tail of the log was lost.
 
 use minicbor::{Decode, Encode};
 use tables::{StorageFault, WriteTables};
@@ -12,7 +12,7 @@ use crate::rows::{ContainerPhase, ContainerRow, Counters, get, insert};
 /// hold blocks of existing objects.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct AdoptContainers {
-    /// Replication of the containers from now on. Their original replication is not known.
+    /// Replication to use for these containers from now on. The original setting is unknown.
     #[n(0)]
     pub replication: Replication,
     #[n(1)]
@@ -50,7 +50,8 @@ impl Change for AdoptContainers {
                 replication: self.replication,
                 pipeline: LOST_PIPELINE,
                 members: holders.into_iter().take(self.replication.copies()).collect(),
-                // No more blocks are leased, but the OM may delete any block.
+                // Treat all block ids as leased: no new blocks can be leased, but the OM can delete
+                // any block.
                 next_local: u64::MAX,
                 was_reported: true,
                 used: 0,
@@ -73,7 +74,7 @@ pub(crate) fn may_be_lost(container: ContainerId, counters: &Counters) -> bool {
     container.0 < counters.container.saturating_add(MAX_AHEAD)
 }
 
-/// Stands for the unknown pipeline of an adopted container. No pipeline ever gets this id.
+/// Placeholder for the unknown pipeline of an adopted container. No pipeline ever gets this id.
 pub(crate) const LOST_PIPELINE: PipelineId = PipelineId(0);
 
 #[cfg(test)]

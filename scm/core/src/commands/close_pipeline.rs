@@ -45,7 +45,7 @@ mod tests {
         let pipeline = open_pipeline(&mut tables);
         let container = open_container(&mut tables, pipeline);
         assert!(ClosePipeline { pipeline }.apply(&mut tables).expect("applies"));
-        let row = get::<ContainerRow>(&tables, container).expect("reads").expect("is there");
+        let row = get::<ContainerRow>(&tables, container).expect("reads").expect("the row exists");
         assert_eq!(row.phase, ContainerPhase::Closing);
         for slot in [Slot::Container(container), Slot::New(pipeline)] {
             let lease = AllocateBlocks { shares: vec![SlotShare { slot, count: 1 }] };

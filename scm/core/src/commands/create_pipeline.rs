@@ -98,12 +98,12 @@ mod tests {
         let mut tables = cluster(3);
         let first = trio(1, 2, 3).apply(&mut tables).expect("applies").expect("created");
         let first_members =
-            get::<PipelineRow>(&tables, first).expect("reads").expect("is there").members;
+            get::<PipelineRow>(&tables, first).expect("reads").expect("the row exists").members;
         ClosePipeline { pipeline: first }.apply(&mut tables).expect("applies");
         RemovePipeline { pipeline: first }.apply(&mut tables).expect("applies");
         let second = trio(1, 2, 3).apply(&mut tables).expect("applies").expect("created");
         let second_members =
-            get::<PipelineRow>(&tables, second).expect("reads").expect("is there").members;
+            get::<PipelineRow>(&tables, second).expect("reads").expect("the row exists").members;
         assert_ne!(first, second);
         for member in &second_members {
             assert!(first_members.iter().all(|old| old.member != member.member));

@@ -57,7 +57,7 @@ mod tests {
             DropContainers { containers: vec![container] }.apply(&mut tables).expect("applies"),
             0
         );
-        let row = get::<ContainerRow>(&tables, container).expect("reads").expect("is there");
+        let row = get::<ContainerRow>(&tables, container).expect("reads").expect("the row exists");
         assert_eq!(row.phase, ContainerPhase::Open);
     }
 }

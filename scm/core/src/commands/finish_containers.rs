@@ -81,7 +81,7 @@ mod tests {
             FinishContainers { containers: vec![later] }.apply(&mut tables).expect("applies"),
             0
         );
-        let row = get::<ContainerRow>(&tables, container).expect("reads").expect("is there");
+        let row = get::<ContainerRow>(&tables, container).expect("reads").expect("the row exists");
         assert_eq!((row.phase, row.sequence), (ContainerPhase::Closed, Some(40)));
     }
 }

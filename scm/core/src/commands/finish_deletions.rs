@@ -50,7 +50,7 @@ mod tests {
         };
         let acknowledgements = vec![by(2), by(1), by(2)];
         AcknowledgeDeletions { acknowledgements }.apply(&mut tables).expect("applies");
-        let row = get::<DeletionRow>(&tables, 1).expect("reads").expect("is there");
+        let row = get::<DeletionRow>(&tables, 1).expect("reads").expect("the row exists");
         assert_eq!(row.done, [DatanodeId(2), DatanodeId(1)]);
         assert_eq!(
             FinishDeletions { transactions: vec![1, 1, 7] }.apply(&mut tables).expect("applies"),

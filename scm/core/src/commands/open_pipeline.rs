@@ -1,4 +1,4 @@
-//! Opens a pipeline, which can then write containers.
+//! Opens a pipeline for writes.
 
 use minicbor::{Decode, Encode};
 use tables::{StorageFault, WriteTables};

@@ -65,7 +65,7 @@ mod tests {
         );
         ClosePipeline { pipeline }.apply(&mut tables).expect("applies");
         assert!(RemovePipeline { pipeline }.apply(&mut tables).expect("applies"));
-        let row = get::<ContainerRow>(&tables, container).expect("reads").expect("is there");
+        let row = get::<ContainerRow>(&tables, container).expect("reads").expect("the row exists");
         assert_eq!(row.phase, ContainerPhase::QuasiClosed);
         assert_eq!(unfinished_in(&tables, pipeline).expect("reads"), []);
     }

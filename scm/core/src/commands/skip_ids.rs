@@ -8,7 +8,7 @@ use crate::rows::{ContainerRow, Counters, PipelineRow, all, get, put, unfinished
 
 /// Skips ids of every kind, including the next block ids of each container that is being written.
 ///
-/// The end of the log can be lost: after `trioxide repair wal`, or if a disk loses writes that it
+/// The tail of the log can be lost: after `trioxide repair wal`, or if a disk loses writes that it
 /// had confirmed as synced. The OM and the datanodes still use the ids from the lost entries. If
 /// another object got the same block, deleting one object would destroy the other.
 ///
@@ -64,11 +64,13 @@ mod tests {
     /// Assigns ids of every kind and returns them: datanode, pipeline, Raft member, container,
     /// block, deletion.
     fn assign(tables: &mut MemoryTables, open: types::ContainerId) -> [u64; 6] {
-        let datanode = registration("new").apply(tables).expect("applies").expect("a new one");
+        let datanode =
+            registration("new").apply(tables).expect("applies").expect("the name is unused");
         let create = CreatePipeline { replication: Replication::One, members: vec![DatanodeId(1)] };
         let pipeline = create.apply(tables).expect("applies").expect("created");
-        let row = get::<PipelineRow>(tables, pipeline).expect("reads").expect("is there");
-        let old = get::<ContainerRow>(tables, open).expect("reads").expect("is there").pipeline;
+        let row = get::<PipelineRow>(tables, pipeline).expect("reads").expect("the row exists");
+        let old =
+            get::<ContainerRow>(tables, open).expect("reads").expect("the row exists").pipeline;
         let shares = [Slot::Container(open), Slot::New(old)];
         let shares = shares.map(|slot| SlotShare { slot, count: 1 }).to_vec();
         let leased = AllocateBlocks { shares }.apply(tables).expect("applies").expect("open");

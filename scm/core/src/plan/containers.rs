@@ -109,8 +109,8 @@ fn must_close(
     let has_drained = used >= policy.full_at && full.note(id, now) >= policy.close_full_after;
     // A replica accepts no more writes if its datanode closed it without the log, or if it may lack
     // blocks. Each new block in the container would then have only two copies, so close the
-    // container and write to new ones instead. Damaged blocks are no reason to close it, because
-    // they are repaired while it is open.
+    // container and write to new ones instead. Damaged blocks alone do not require closing the
+    // container, because they can be repaired while it is open.
     let is_broken = replicas.iter().any(|(_, replica)| replica.phase != ReplicaPhase::Open);
     has_drained || used >= policy.overfull_at || is_broken
 }
@@ -147,8 +147,7 @@ fn plan_quasi_closed(
     policy: ContainerPolicy,
     plan: &mut ContainerPlan,
 ) {
-    // If one replica was closed through the log after all, it has everything that was ever
-    // acknowledged.
+    // If any replica did get closed through the log, it contains every acknowledged write.
     if let Some((_, replica)) =
         replicas.iter().find(|(_, replica)| replica.phase == ReplicaPhase::Closed)
     {
@@ -188,7 +187,7 @@ fn finished(container: ContainerId, replica: &Replica) -> FinishedContainer {
     FinishedContainer { container, sequence: commit_index, used, blocks }
 }
 
-/// Whether the required number of whole replicas has been reported, and no replica, not even a
+/// Whether the required number of complete replicas has been reported, and no replica, not even a
 /// damaged one, holds a block.
 fn is_empty(row: &ContainerRow, replicas: &[(DatanodeId, Replica)], nodes: &Nodes) -> bool {
     let whole: BTreeSet<DatanodeId> = replicas
@@ -281,7 +280,7 @@ mod tests {
         world.hold(1, container, ReplicaPhase::QuasiClosed, 8);
         world.hold(2, container, ReplicaPhase::QuasiClosed, 11);
         world.silence(3, DEAD_AFTER);
-        assert!(plan(&world).is_empty(), "the third may hold more");
+        assert!(plan(&world).is_empty(), "the third replica may have more commits");
         world.hold(3, container, ReplicaPhase::QuasiClosed, 9);
         assert_eq!(plan(&world).finish[0].sequence, 11);
     }
@@ -297,7 +296,10 @@ mod tests {
             world.hold(datanode, container, ReplicaPhase::QuasiClosed, index);
         }
         world.silence(1, DEAD_AFTER);
-        assert!(plan(&world).is_empty(), "it may return with commits that only it has");
+        assert!(
+            plan(&world).is_empty(),
+            "the dead datanode may return with commits that the others lack"
+        );
         world.pass_time_without(&[1], POLICY.quasi_close_after);
         assert_eq!(plan(&world).finish[0].sequence, 11);
     }

@@ -64,7 +64,7 @@ impl PendingDeletions {
         self.ordered.remove(&datanode);
     }
 
-    /// Returns the number of blocks that were still to be deleted in the last complete scan.
+    /// Returns the number of blocks awaiting deletion as of the last complete scan.
     pub fn blocks(&self) -> u64 {
         self.blocks
     }
@@ -234,11 +234,11 @@ mod tests {
         assert_eq!(
             plan(&world, &mut deleting).finished,
             [0u64; 0],
-            "the third copy is still to be replaced"
+            "the third replica has not been replaced yet"
         );
         world.hold(4, container, ReplicaPhase::Closed, 7);
         let after = plan(&world, &mut deleting);
-        assert_eq!(after.finished, [0u64; 0], "and its replacement holds the block too");
+        assert_eq!(after.finished, [0u64; 0], "the replacement replica still has the block");
         assert_eq!(orders(&mut deleting, 4), [1]);
         world.acknowledge(1, &[4]);
         assert_eq!(plan(&world, &mut deleting).finished, [1]);

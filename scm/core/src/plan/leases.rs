@@ -158,8 +158,8 @@ fn share(count: u32, slots: &[Slot]) -> Vec<SlotShare> {
     let shares: Vec<SlotShare> =
         (0..among).zip(slots).map(share).filter(|share| share.count > 0).collect();
     let shared: u32 = shares.iter().map(|share| share.count).sum();
-    // The first slots take the remainder of the division, one block each. If it were dropped, the
-    // lease would contain fewer blocks than the caller was told.
+    // Distribute the remainder over the first slots, one block each. Dropping the remainder would
+    // leave the lease with fewer blocks than requested.
     assert!(slots.is_empty() || shared == count, "{shared} blocks are leased instead of {count}");
     shares
 }

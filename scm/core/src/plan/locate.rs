@@ -74,7 +74,7 @@ mod tests {
         world.hold(4, container, ReplicaPhase::QuasiClosed, 5);
         world.hold(5, container, ReplicaPhase::Unhealthy, 7);
         world.hold_damaged(2, container, 1);
-        assert_eq!(readable_in(&world, container)[2..], [2, 4, 5], "1 and 3 are whole");
+        assert_eq!(readable_in(&world, container)[2..], [2, 4, 5], "replicas 1 and 3 are complete");
         world.silence(1, STALE_AFTER);
         assert_eq!(readable_in(&world, container), [3, 2, 4, 5, 1]);
     }

@@ -43,9 +43,9 @@ pub fn plan_orders(
                     let row = get::<ContainerRow>(tables, container)?;
                     let is_closing = row.is_some_and(|row| row.phase == ContainerPhase::Closing);
                     // Send this command even if the datanode's replica is damaged or missing. The
-                    // datanode may lead the pipeline, and only the leader can propose the log entry
-                    // that closes the replicas of all members. If the container was never written,
-                    // this entry prevents later writes.
+                    // datanode may be the pipeline's leader, and only the leader can propose the
+                    // log entry that closes the replicas of all members. If the container was never
+                    // written, this entry prevents later writes.
                     let replica = view.replica(container, datanode);
                     let is_closed =
                         replica.is_some_and(|replica| replica.phase == ReplicaPhase::Closed);

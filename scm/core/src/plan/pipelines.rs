@@ -1,8 +1,8 @@
 //! Plans which pipelines to create, open, close and remove.
 //!
-//! - A three-member pipeline keeps working with two members. After the loss of a member, it is
-//!   therefore closed only once there is another open pipeline without lost members. With three
-//!   datanodes, writes continue while one of them is down.
+//! - A three-member pipeline keeps working with two members. A degraded pipeline is therefore
+//!   closed only once another pipeline with all of its members is open. With three datanodes,
+//!   writes continue while one of them is down.
 //! - While a majority of its members is alive, a closing pipeline is kept until its containers are
 //!   closed through its log. A replica that its datanode closes without the log may lack
 //!   acknowledged writes.
@@ -259,7 +259,8 @@ fn choose(candidates: &[(u32, DatanodeId, &Node)], copies: usize) -> Option<Vec<
 }
 
 /// Moves the member that bootstraps the fewest pipelines to the front. The first member bootstraps
-/// the pipeline and is therefore likely to lead it, so this spreads the leaders' work.
+/// the pipeline and is therefore likely to become its leader, so this balances leaders across
+/// datanodes.
 fn bootstrap_first(
     mut members: Vec<DatanodeId>,
     rows: &[(PipelineId, PipelineRow)],

@@ -1,10 +1,10 @@
-//! Plans which replicas to copy, complete or remove.
+//! Plans which replicas to copy, repair in place or remove.
 //!
-//! A replica is *whole* when it has every commit, and the data of every block that any replica can
-//! provide. A replica that is not whole is completed in place: its datanode fetches the missing
-//! data from the other replicas. Another copy is made elsewhere only if that makes no progress. Two
-//! rules always hold:
-//! - A replica is removed only if the required number of whole replicas remains on healthy
+//! A replica is *complete* (`whole` in the code) if it has every commit and the data of every
+//! recoverable block. An incomplete replica is repaired in place: its datanode fetches the missing
+//! data from the other replicas. A new copy is made elsewhere only if the in-place repair stalls.
+//! Two rules always hold:
+//! - A replica is removed only if the required number of complete replicas remains on healthy
 //!   datanodes, each with at least as many blocks. Until then, even a damaged replica may hold the
 //!   last intact copy of some block.
 //! - Nothing is planned before the cluster view is complete: a replica that has not been reported
@@ -26,7 +26,7 @@ pub struct RepairPolicy {
     /// Maximum number of repairs to start in one pass.
     pub per_pass: usize,
     /// Time after which a repair that has had no effect is planned again. If a replica was being
-    /// completed in place, the next plan is to create a copy on another datanode instead.
+    /// repaired in place, the next plan is to create a copy on another datanode instead.
     pub give_up_after: Millis,
     /// Free space that a target datanode must have left after it has received a copy.
     pub min_free: u64,
@@ -136,7 +136,7 @@ impl ReplicationSummary {
 pub struct RepairPlan {
     pub begun: Vec<(ContainerId, DatanodeId, Repair)>,
     pub summary: ReplicationSummary,
-    /// Containers that datanodes hold, but whose rows were lost with the end of the log.
+    /// Containers that datanodes hold, but whose rows were in a lost tail of the log.
     pub lost: Vec<LostContainer>,
 }
 
@@ -214,9 +214,9 @@ pub fn replica_health(
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ReplicaHealth {
     wanted: usize,
-    /// Whole replicas, on datanodes that are not dead.
+    /// Complete replicas on datanodes that are not dead.
     pub whole: Vec<DatanodeId>,
-    /// The other replicas on datanodes that are not dead.
+    /// Incomplete replicas on datanodes that are not dead.
     pub partial: Vec<DatanodeId>,
     pub damaged_blocks: u64,
     pub lost_blocks: u64,
@@ -224,7 +224,7 @@ pub struct ReplicaHealth {
 }
 
 impl ReplicaHealth {
-    /// Whether there are fewer whole replicas than required. A container that was never written
+    /// Whether there are fewer complete replicas than required. A container that was never written
     /// needs none.
     pub fn is_under_replicated(&self) -> bool {
         self.was_written && self.whole.len() < self.wanted
@@ -235,9 +235,9 @@ impl ReplicaHealth {
     }
 }
 
-/// Whether a replica is whole. `sequence` is the highest commit index of any closed replica on a
+/// Whether a replica is complete. `sequence` is the highest commit index of any closed replica on a
 /// live datanode. Commits that exist only on a dead datanode are ignored. Otherwise, the other
-/// replicas would not count as whole, and could not be copied. If the datanode comes back, its
+/// replicas would not count as complete, and could not be copied. If the datanode comes back, its
 /// replica provides the missing commits.
 fn is_whole(row: &ContainerRow, replica: &Replica, sequence: u64, is_only_one: bool) -> bool {
     match row.phase {
@@ -252,8 +252,8 @@ fn is_whole(row: &ContainerRow, replica: &Replica, sequence: u64, is_only_one: b
             let has_commits = match replica.phase {
                 ReplicaPhase::Closed => true,
                 ReplicaPhase::QuasiClosed => replica.commit_index >= sequence,
-                // An unhealthy replica counts as whole only if there is no other replica to
-                // complete it from.
+                // An unhealthy replica counts as complete only if there is no other replica to
+                // repair it from.
                 ReplicaPhase::Unhealthy => is_only_one,
                 ReplicaPhase::Open => false,
             };
@@ -288,7 +288,7 @@ impl Planner<'_> {
             return;
         }
         // Take one step at a time for each container. The next step is planned after a report has
-        // shown the effect of this one.
+        // shown the effect of the current step.
         let under_way: Vec<(DatanodeId, Repair)> = self.underway.on_container(id).collect();
         let being_deleted =
             under_way.iter().filter(|(_, repair)| *repair == Repair::Delete).count();
@@ -307,18 +307,18 @@ impl Planner<'_> {
             && let Some(datanode) = self.removable(id, &health)
         {
             let left = health.whole.iter().filter(|other| **other != datanode).count();
-            // `removable` returns a replica only if enough others are whole. Otherwise, removing it
-            // could destroy the last copy of a block.
+            // `removable` returns a replica only if enough other replicas are complete. Otherwise,
+            // removing it could destroy the last copy of a block.
             assert!(
                 left >= health.wanted,
-                "{id}: only {left} whole replicas would be left instead of {}",
+                "{id}: only {left} complete replicas would be left instead of {}",
                 health.wanted
             );
             self.begin(id, datanode, Repair::Delete);
         }
     }
 
-    /// Records the replicas that are being completed in place, and returns how many of them have
+    /// Records the replicas that are being repaired in place, and returns how many of them have
     /// made progress recently.
     fn note_completing(&mut self, id: ContainerId, health: &ReplicaHealth) -> usize {
         let now = self.view.now();
@@ -351,7 +351,7 @@ impl Planner<'_> {
         let remaining: Vec<DatanodeId> =
             health.whole.iter().copied().filter(is_healthy).filter(is_complete).collect();
         // Consider only other replicas with at least as many blocks. A replica with fewer blocks
-        // may have lost some without noticing.
+        // may have silently lost data.
         let is_surplus = |datanode: &DatanodeId| {
             let others = remaining
                 .iter()
@@ -446,10 +446,9 @@ impl Planner<'_> {
     }
 }
 
-/// Returns the datanodes from which a replica can be copied or completed, best first. Whole
-/// replicas come first, then those that lack the fewest blocks, then those on healthy datanodes.
-/// Ties go to the replica with the most blocks, because one with fewer blocks may have lost some
-/// without noticing.
+/// Returns the source datanodes for copying or repairing a replica, best first. The order of
+/// preference is: complete replicas, fewest missing blocks, healthy datanodes. Ties go to the
+/// replica with the most blocks, because a replica with fewer blocks may have silently lost data.
 pub fn sources(
     id: ContainerId,
     row: &ContainerRow,
@@ -476,16 +475,16 @@ pub fn sources(
     sources
 }
 
-/// Maximum number of replicas that one heartbeat reply tells a datanode to complete. The commands
-/// are repeated until reports show their effect.
+/// Maximum number of replicas that one heartbeat reply tells a datanode to repair in place. The
+/// commands are repeated until reports show their effect.
 const COMPLETIONS_A_REPLY: usize = 64;
-/// Interval after which a reply contains the next replicas, if there are more than
-/// `COMPLETIONS_A_REPLY`.
+/// Interval at which heartbeat replies move on to the next batch of replicas when more than
+/// `COMPLETIONS_A_REPLY` need repair.
 const COMPLETIONS_TURN: Millis = Millis(10_000);
 
-/// Returns the replicas on this datanode that should be completed, each with the datanodes to
-/// complete it from. Skips containers that are still being written, because the members of their
-/// pipeline already fetch missing blocks from each other.
+/// Returns the replicas on this datanode that need an in-place repair, each with its source
+/// datanodes. Skips containers that are still being written, because the members of their pipeline
+/// already fetch missing blocks from each other.
 pub fn plan_completions(
     tables: &dyn ReadTables,
     view: &ClusterView,
@@ -498,7 +497,7 @@ pub fn plan_completions(
     let mut unsettled: Vec<ContainerId> =
         view.unsettled_on(datanode).filter(|id| !is_open(id)).collect();
     if unsettled.len() > COMPLETIONS_A_REPLY {
-        // Rotate the list. Otherwise replicas that cannot be completed could starve the others.
+        // Rotate the list. Otherwise replicas that cannot be repaired could starve the others.
         let turn =
             view.now().0 / COMPLETIONS_TURN.0 * COMPLETIONS_A_REPLY as u64 % unsettled.len() as u64;
         unsettled.rotate_left(turn as usize);

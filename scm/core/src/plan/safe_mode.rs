@@ -12,7 +12,7 @@ use crate::rows::{
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SafeModePolicy {
-    /// Share of the written containers that must have a reported replica, in hundredths of a
+    /// Fraction of the written containers that must have a reported replica, in hundredths of a
     /// percent.
     pub containers_per_10_000: u32,
     /// Number of datanodes that must have sent a full report.

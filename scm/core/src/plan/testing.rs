@@ -93,7 +93,7 @@ impl World {
     }
 
     pub(crate) fn container(&self, id: ContainerId) -> ContainerRow {
-        get(&self.tables, id).expect("reads").expect("is there")
+        get(&self.tables, id).expect("reads").expect("the row exists")
     }
 
     // Time and heartbeats

@@ -1,17 +1,17 @@
-//! Life cycle of the keys that seal block tokens: which key seals, when the next one is created,
-//! and which ones are removed.
+//! Lifecycle of block token signing keys: which key is active, when the next key is created, and
+//! which keys are removed.
 //!
-//! Every datanode must be able to open every valid token at any time. Two rules ensure this,
+//! Every datanode must be able to verify every valid token at any time. Two rules ensure this,
 //! whatever the wall clocks show:
 //!
-//! - Tokens are sealed only with a key that every datanode already knows. A new key is therefore
+//! - Tokens are signed only with a key that every datanode already knows. A new key is therefore
 //!   not used until it is *active*, which means that all datanodes have had time to receive it.
 //!   Until then, the previous key is used.
 //! - A key is removed only after its successor has been in use for longer than the maximum lifetime
 //!   of a token.
 //!
-//! The leader's steady clock measures both periods. Wall clocks only decide when a rotation is due,
-//! and an early or late rotation does no harm. A new leader starts measuring from zero, and
+//! The leader's monotonic clock measures both periods. Wall clocks only decide when a rotation is
+//! due, and an early or late rotation does no harm. A new leader starts measuring from zero, and
 //! therefore keeps keys for longer.
 
 use std::collections::BTreeMap;
@@ -24,7 +24,7 @@ use crate::rows::TokenKeyRow;
 pub struct KeyPolicy {
     /// Age at which a key is rotated.
     pub rotate_after: Millis,
-    /// Time between the creation of a key and its first use for sealing. It must be at least
+    /// Time between the creation of a key and its first use for signing. It must be at least
     /// several heartbeat intervals, so that all datanodes receive the key in time.
     pub activate_after: Millis,
     /// How long a key is kept after its successor has become active. It must exceed the maximum
@@ -35,11 +35,12 @@ pub struct KeyPolicy {
 /// Maximum number of keys. If there are more, the oldest ones are removed, even if they have not
 /// been kept for long enough. Otherwise a cluster whose leader changes every hour would accumulate
 /// keys forever. Rotations are at least `activate_after` apart, so a key that is still used for
-/// sealing is never removed.
+/// signing is never removed.
 const MAX_KEYS: usize = 16;
 
 impl KeyPolicy {
-    /// Creates a key at the time `now`. Only members of earlier versions use its end dates.
+    /// Creates a key at the time `now`. Its expiry dates are used only by members running earlier
+    /// releases.
     pub fn key(&self, secret: [u8; 32], now: Timestamp) -> TokenKeyRow {
         let seals_until = now + self.rotate_after;
         TokenKeyRow { secret, seals_from: now, seals_until, expires: seals_until + self.keep_for }
@@ -64,7 +65,7 @@ pub struct Rotation {
 
 impl KeyAges {
     /// Starts to measure the age of each new key, and forgets removed keys. `uptime` is the
-    /// leader's steady clock.
+    /// leader's monotonic clock.
     pub fn update(&mut self, keys: &Keys, uptime: Millis) {
         self.now = uptime;
         self.known_since.retain(|id, _| keys.iter().any(|(known, _)| known == id));
@@ -78,7 +79,7 @@ impl KeyAges {
         Millis(self.now.0.saturating_sub(since.0))
     }
 
-    /// Returns the key to seal with, if there is any key.
+    /// Returns the signing key, or `None` if there are no keys.
     pub fn sealing<'k>(
         &self,
         keys: &'k Keys,
@@ -100,8 +101,8 @@ impl KeyAges {
         };
         let is_old = now.since(row.seals_from) >= policy.rotate_after;
         // If the newest key's date is in the future, the key was created by a leader whose clock
-        // was ahead. Replace the key now, because it would otherwise seal until long after that
-        // date.
+        // was ahead. Replace the key now, because it would otherwise stay in use until long after
+        // that date.
         let is_from_the_future = row.seals_from.since(now) > policy.activate_after;
         if self.age(*newest) < policy.activate_after || !(is_old || is_from_the_future) {
             return None;
@@ -158,7 +159,7 @@ mod tests {
         }
 
         /// Advances the time in steps of ten seconds. At each step, datanodes must have known the
-        /// sealing key for long enough, and every key whose tokens are still valid must exist.
+        /// signing key for long enough, and every key whose tokens are still valid must exist.
         fn run(&mut self, seconds: u64) {
             for _ in 0..seconds / 10 {
                 self.uptime += 10 * SECOND;
@@ -172,13 +173,11 @@ mod tests {
                     self.announced.insert(id, self.uptime);
                     self.ages.update(&self.keys, Millis(self.uptime));
                 }
-                let (id, _) = self
-                    .ages
-                    .sealing(&self.keys, &POLICY)
-                    .expect("there is always a key to seal with");
+                let (id, _) =
+                    self.ages.sealing(&self.keys, &POLICY).expect("there is always a signing key");
                 assert!(
                     *id == 1 || self.uptime - self.announced[id] >= POLICY.activate_after.0,
-                    "key {id} seals too early"
+                    "key {id} is used too early"
                 );
                 self.sealed.insert(*id, self.uptime);
                 let live = self.sealed.iter().filter(|(_, last)| self.uptime - **last < 4 * HOUR);
@@ -223,7 +222,7 @@ mod tests {
                     let difference = newest.seals_from.0.abs_diff(leader.wall().0);
                     assert!(
                         difference <= 26 * HOUR,
-                        "{hours} h, {for_seconds} s: the newest key is from another time"
+                        "{hours} h, {for_seconds} s: the newest key's date is far from the wall clock"
                     );
                 }
             }
@@ -262,7 +261,7 @@ mod tests {
         assert_eq!(
             leader.ages.sealing(&leader.keys, &POLICY).map(|(id, _)| *id),
             Some(2),
-            "3 may be new to a datanode"
+            "some datanodes may not have key 3 yet"
         );
         leader.run(13 * 3600);
         assert_eq!(leader.ids(), [1, 2, 3, 4]);

@@ -22,7 +22,7 @@ pub struct ClusterRow {
     pub authority: Option<Authority>,
 }
 
-/// Key and certificate of the certificate authority, sealed under a key that is not in these
+/// Key and certificate of the certificate authority, encrypted with a key that is not in these
 /// tables. Reading an SCM's disk is therefore not enough to sign certificates.
 #[derive(Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Authority {

@@ -15,12 +15,12 @@ pub enum ContainerPhase {
     /// No more block ids are leased. The container's pipeline is told to close it.
     #[n(1)]
     Closing,
-    /// Closed. If it was quasi-closed, it has the content of the replica with the most commits.
-    /// `sequence` is the commit index of a whole replica.
+    /// Closed. If the container was quasi-closed first, the replica with the most commits defines
+    /// its content. `sequence` is the commit index of a complete replica.
     #[n(2)]
     Closed,
-    /// The pipeline was removed before it had closed the container. Once all replicas have been
-    /// reported, the container will have the content of the replica with the most commits.
+    /// The pipeline was removed before it could close the container. Once all replicas have been
+    /// reported, the replica with the most commits becomes authoritative.
     #[n(3)]
     QuasiClosed,
     /// Emptied and removed. The row stays, so that a replica that is reported late is recognized.
@@ -47,7 +47,7 @@ pub struct ContainerRow {
     /// Whether a replica has ever been reported. If not, nothing has ever been written.
     #[n(5)]
     pub was_reported: bool,
-    /// Size in bytes when it was last stored. The cluster view has a newer value.
+    /// Last persisted size in bytes. The cluster view may have a newer value.
     #[n(6)]
     pub used: u64,
     #[n(7)]

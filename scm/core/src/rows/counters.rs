@@ -57,7 +57,7 @@ impl Counters {
     pub(crate) fn write(&self, tables: &mut dyn WriteTables) -> Result<(), StorageFault> {
         let before = Self::read(tables)?;
         // Counters are read, increased and written within one log entry, so no other change can
-        // come in between.
+        // interleave.
         assert!(self.is_past(&before), "a counter decreased: {self:?} after {before:?}");
         tables.put(META, KEY, encode(self));
         Ok(())
@@ -76,8 +76,8 @@ impl Counters {
     }
 
     /// Skips `count` ids of every kind that the OM or datanodes store. Registration numbers are not
-    /// skipped, because they exist only in rows. Neither are token keys, because each new leader
-    /// sends all of them again.
+    /// skipped, because they exist only in rows. Token key ids are not skipped either, because each
+    /// new leader resends all keys.
     pub(crate) fn skip(&mut self, count: u64) {
         let Self { datanode, pipeline, member, container, deletion, registration: _, token_key: _ } =
             self;

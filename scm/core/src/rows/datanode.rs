@@ -21,7 +21,7 @@ pub struct DatanodeRow {
     pub rack: Option<String>,
     /// Registration number, taken from a counter when the datanode takes over an endpoint. If
     /// several datanodes have registered with the same endpoint, the one with the highest number
-    /// runs there now.
+    /// currently owns the endpoint.
     #[n(4)]
     pub registration: u64,
     #[n(5)]
@@ -33,9 +33,9 @@ impl Row for DatanodeRow {
     const TABLE: Table = DATANODES;
 }
 
-/// Returns the datanodes whose endpoint a later registration has taken over. Their processes cannot
-/// be running, so the leader does not wait for them. Their rows are kept, because their disks may
-/// come back.
+/// Returns the datanodes whose endpoint has been taken over by a later registration. Their
+/// processes cannot be running, so the leader does not wait for them. Their rows are kept, because
+/// their disks may come back.
 pub fn superseded<'a>(
     rows: impl IntoIterator<Item = &'a (DatanodeId, DatanodeRow)>,
 ) -> BTreeSet<DatanodeId> {

@@ -1,4 +1,4 @@
-//! Keys that seal block tokens.
+//! Keys that sign block tokens.
 
 use std::fmt;
 
@@ -17,8 +17,8 @@ pub struct TokenKeyRow {
     /// Time at which the key was created, according to the leader's wall clock.
     #[n(1)]
     pub seals_from: Timestamp,
-    /// End of the period in which the key seals tokens. Only members of earlier versions use this
-    /// date and `expires`.
+    /// End of the key's signing period. This date and `expires` are used only by members running
+    /// earlier releases.
     #[n(2)]
     pub seals_until: Timestamp,
     #[n(3)]

@@ -66,7 +66,7 @@ impl Run {
         let entry = encode(&command);
         let answer = apply(&entry, &mut self.tables).expect("memory does not fail");
         self.log.push(entry);
-        outcome::<C>(&answer).expect("its own answer")
+        outcome::<C>(&answer).expect("the outcome decodes")
     }
 
     fn some_datanode(&mut self) -> DatanodeId {
@@ -156,7 +156,7 @@ impl Run {
                 match id {
                     Some(id) => assert_eq!(given, id),
                     None => {
-                        assert!(self.model.datanodes.insert(given), "an id is given out once");
+                        assert!(self.model.datanodes.insert(given), "ids are never reused");
                     }
                 }
             }
@@ -169,12 +169,12 @@ impl Run {
             if self.random.below(3) == 0 { Replication::One } else { Replication::Three };
         let members = (0..replication.copies()).map(|_| self.some_datanode()).collect();
         if let Ok(created) = self.propose(CreatePipeline { replication, members }) {
-            assert!(self.model.pipelines.insert(created), "a pipeline id is given out once");
+            assert!(self.model.pipelines.insert(created), "pipeline ids are never reused");
             let row = scm_core::rows::get::<scm_core::rows::PipelineRow>(&self.tables, created)
                 .expect("reads")
                 .expect("made");
             for member in row.members {
-                assert!(self.model.members.insert(member.member), "a member id is given out once");
+                assert!(self.model.members.insert(member.member), "member ids are never reused");
             }
         }
     }
@@ -325,7 +325,7 @@ fn promises_and_invariants_hold_for_any_sequence_of_commands() {
         for entry in &run.log {
             apply(entry, &mut replica).expect("memory does not fail");
         }
-        assert!(replica == run.tables, "seed {seed}: a replay produces other rows");
+        assert!(replica == run.tables, "seed {seed}: a replay produces different rows");
     }
     assert!(
         fruitful > 30,

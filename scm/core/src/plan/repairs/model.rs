@@ -1,6 +1,6 @@
 //! Model test with random damage and outages, in which simulated datanodes carry out the planned
 //! commands. No command may remove the last intact copy of a block, and every block that still has
-//! an intact copy must end up with the required number of them.
+//! an intact copy must end up with the required number of copies.
 
 use proptest::prelude::*;
 

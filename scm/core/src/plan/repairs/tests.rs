@@ -48,7 +48,7 @@ fn a_wiped_datanode_gets_its_replicas_back() {
     let first = plan(&world, &mut underway);
     assert_eq!(first.begun, [(container, DatanodeId(wiped), Repair::Copy)]);
     assert_eq!(first.summary.under_replicated, 1);
-    assert_eq!(plan(&world, &mut underway).begun, [], "one order is enough");
+    assert_eq!(plan(&world, &mut underway).begun, [], "the command is not repeated");
     assert_eq!(
         sources(container, &world.container(container), &world.view, &world.nodes()),
         [DatanodeId(1), DatanodeId(2)]
@@ -61,7 +61,7 @@ fn a_wiped_datanode_gets_its_replicas_back() {
     assert!(underway.is_empty());
 }
 
-/// Returns the sources of each replica that this datanode is told to complete.
+/// Returns the sources of each replica that this datanode is told to repair in place.
 fn completed(world: &World, datanode: u64) -> Vec<Vec<u64>> {
     let plan = plan_completions(&world.tables, &world.view, &world.nodes(), DatanodeId(datanode))
         .expect("reads");
@@ -205,7 +205,11 @@ fn live_replicas_are_copied_even_if_a_dead_datanode_has_more_commits() {
     world.silence(1, DEAD_AFTER);
     assert_eq!(begun(&world), [(4, Repair::Copy)]);
     world.hold(1, container, ReplicaPhase::QuasiClosed, 12);
-    assert_eq!(begun(&world), [], "it is back, and the others are completed from it");
+    assert_eq!(
+        begun(&world),
+        [],
+        "the other replicas are repaired from the datanode that returned"
+    );
     assert_eq!(completed(&world, 2), [[1, 3]]);
 }
 
