@@ -78,7 +78,7 @@ impl Checks {
             let what = state.broken_sums.first()?;
             let sums = state.broken_sums.len();
             return Some(format!(
-                "{sums} invariants are violated (see this member's log), for example: {what}"
+                "{sums} invariants do not hold (see this member's log), for example: {what}"
             ));
         };
         let rows = state.broken.len();
