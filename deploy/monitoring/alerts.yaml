@@ -76,13 +76,13 @@ groups:
             `a row breaks an invariant` of the log.
       - alert: TrioxidePanic
         expr: >-
-          increase(gateway_panics_total[1h]) > 0 or (gateway_panics_total > 0 unless
-          gateway_panics_total offset 1h)
+          increase(process_panics_total[1h]) > 0 or (process_panics_total > 0 unless
+          process_panics_total offset 1h)
         labels:
           severity: warning
         annotations:
           summary: >-
-            A request caused a panic at {{ $labels.instance }}
+            {{ $labels.instance }} had a panic
           description: This is a bug. Report it with the log of the process.
   - name: "trioxide: data"
     rules:
@@ -293,10 +293,8 @@ groups:
             `gateway.trusted_proxies`.
       - alert: TrioxideSlowClientsEnded
         expr: >-
-          increase({__name__=~"gateway_slow_bodies_ended_total|slow_clients_ended_total"}[10m])
-          > 0 or ({__name__=~"gateway_slow_bodies_ended_total|slow_clients_ended_total"} >
-          0 unless {__name__=~"gateway_slow_bodies_ended_total|slow_clients_ended_total"}
-          offset 10m)
+          increase(slow_clients_ended_total[10m]) > 0 or (slow_clients_ended_total > 0 unless
+          slow_clients_ended_total offset 10m)
         labels:
           severity: warning
         annotations:

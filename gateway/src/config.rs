@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bucket_config::Wildcard;
 use datanode_api::ClientConfig;
 use gateway_core::auth::AcceptedSignatures;
 use gateway_core::proxies::TrustedProxies;
@@ -25,6 +26,8 @@ pub struct Config {
     /// Domains for websites, where each bucket is a subdomain. On any other host, the whole host
     /// name is the bucket's name.
     pub website_domains: Vec<String>,
+    /// Origins of the web pages that may use buckets without a CORS configuration.
+    pub cors_origins: Vec<String>,
     /// Proxies whose forwarding headers (such as `X-Forwarded-For`) are trusted.
     pub trusted_proxies: TrustedProxies,
     /// Accepts SSE-C keys over plain HTTP, where anyone on the network path can read them.
@@ -70,6 +73,7 @@ impl Default for Config {
             accepted: AcceptedSignatures::default(),
             domains: Vec::new(),
             website_domains: Vec::new(),
+            cors_origins: Vec::new(),
             trusted_proxies: TrustedProxies::default(),
             sse_c_over_http: false,
             max_connections: 10_000,
@@ -102,6 +106,9 @@ impl Config {
             if domains.iter().any(is_wrong) {
                 return refuse(field, "must be host names without a port");
             }
+        }
+        if self.cors_origins.iter().any(|origin| Wildcard::parse(origin).is_none()) {
+            return refuse("cors_origins", "each origin may contain at most one `*`");
         }
         if self.max_connections == 0 {
             return refuse("max_connections", "must be at least 1");

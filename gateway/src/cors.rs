@@ -7,7 +7,7 @@
 
 use std::collections::BTreeSet;
 
-use bucket_config::cors::CorsMatch;
+use bucket_config::cors::{CorsMatch, CorsRule};
 use bucket_config::{ConfigKind, CorsConfiguration};
 use gateway_core::S3Error;
 use http::{HeaderMap, HeaderValue, Method, header};
@@ -94,7 +94,23 @@ impl CrossOrigin {
     }
 }
 
-/// Returns the bucket's CORS rules, if it has any.
+/// Returns rules that let pages from these origins send any request and read the whole response.
+fn default_rules(origins: &[String]) -> Option<CorsConfiguration> {
+    if origins.is_empty() {
+        return None;
+    }
+    let rule = CorsRule {
+        allowed_origins: origins.to_vec(),
+        allowed_methods: ["GET", "HEAD", "PUT", "POST", "DELETE"].map(str::to_owned).to_vec(),
+        allowed_headers: vec!["*".to_owned()],
+        // Browsers ignore the `*` in requests with cookies, but uploads in parts need the ETag.
+        expose_headers: vec!["ETag".to_owned(), "*".to_owned()],
+        ..CorsRule::default()
+    };
+    Some(CorsConfiguration { rules: vec![rule] })
+}
+
+/// Returns the bucket's CORS rules, or the gateway's default rules if the bucket has none.
 pub(crate) async fn rules(
     shared: &Shared,
     ids: &CallIds,
@@ -103,7 +119,9 @@ pub(crate) async fn rules(
     let cx = CallContext::local(ids.next(), shared.config.om_timeout);
     let request = GetServingSettings { bucket: bucket.clone(), kinds: vec![ConfigKind::Cors] };
     match shared.om.serving_settings(cx, request).await {
-        Ok(conduct) => Ok(conduct.document()),
+        Ok(settings) => Ok(settings
+            .document::<CorsConfiguration>()
+            .or_else(|| default_rules(&shared.config.cors_origins))),
         Err(CallError::Rejected(ServingSettingsRejected::NoSuchBucket)) => {
             Err(no_such_bucket(bucket))
         }
@@ -140,7 +158,6 @@ pub(crate) async fn response_headers(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use bucket_config::cors::CorsRule;
 
     fn request(method: Method, headers: &[(&'static str, &str)]) -> Option<CrossOrigin> {
         let mut map = HeaderMap::new();

@@ -49,7 +49,7 @@ def bucket(client):
 def written(cluster, gateway):
     """Returns how many bytes clients have written through a gateway."""
     text = http_get(cluster.admin_url(gateway) + "/metrics")[1].decode()
-    found = re.search(r"^gateway_bytes_written_total(?:\{.*\})? (\d+)", text, re.MULTILINE)
+    found = re.search(r"^gateway_written_bytes_total(?:\{.*\})? (\d+)", text, re.MULTILINE)
     return int(found[1]) if found else 0
 
 

@@ -6,18 +6,20 @@
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
+#include <netinet/in.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
 
-enum { CLOCK_OFFSET_MS, SYNC_ERROR, WRITE_ERROR, READ_ERROR, SYNC_DELAY_MS, IGNORE_SYNCS, FAIL_READS = 8, DISK_PATH = 16, SLOTS = 32 };
+enum { CLOCK_OFFSET_MS, SYNC_ERROR, WRITE_ERROR, READ_ERROR, SYNC_DELAY_MS, IGNORE_SYNCS, FAIL_READS = 8, DROPPED_PORTS = 12, FAIL_CLOCK, DISK_PATH = 16, SLOTS = 32 };
 
 static int64_t no_faults[SLOTS];
 static volatile int64_t *slots = no_faults;
@@ -31,9 +33,22 @@ __attribute__((constructor)) static void map_slots(void) {
     close(file);
 }
 
+static __thread int has_received;
+
+ssize_t recv(int fd, void *bytes, size_t size, int flags) {
+    ssize_t length = syscall(SYS_recvfrom, fd, bytes, size, flags, NULL, NULL);
+    if (length > 0 && slots[FAIL_CLOCK]) slots[FAIL_CLOCK] = 0, has_received = 1;
+    return length;
+}
+
 // Shifts the wall clock. The monotonic clocks do not change, as when an administrator sets the
-// time.
+// time. FAIL_CLOCK makes one call fail, in the next thread that receives data from a socket.
 int clock_gettime(clockid_t clock, struct timespec *time) {
+    if (has_received && clock == CLOCK_REALTIME) {
+        has_received = 0;
+        errno = EINVAL;
+        return -1;
+    }
     int result = syscall(SYS_clock_gettime, clock, time);
     if (result == 0 && (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE)) {
         int64_t nanoseconds = time->tv_nsec + slots[CLOCK_OFFSET_MS] % 1000 * 1000000;
@@ -89,11 +104,38 @@ int fsync(int fd) { return sync_file(SYS_fsync, fd); }
 
 int fdatasync(int fd) { return sync_file(SYS_fdatasync, fd); }
 
+// Returns whether this is a connection to one of the ports in the slots from DROPPED_PORTS on.
+static int is_dropped(int fd) {
+    struct sockaddr_in peer;
+    socklen_t size = sizeof peer;
+    if (!slots[DROPPED_PORTS] || getpeername(fd, (struct sockaddr *)&peer, &size)) return 0;
+    for (int slot = DROPPED_PORTS; slot < DISK_PATH; slot++) {
+        if (peer.sin_family == AF_INET && ntohs(peer.sin_port) == slots[slot]) return 1;
+    }
+    return 0;
+}
+
+static ssize_t total_size(const struct iovec *parts, size_t count) {
+    ssize_t size = 0;
+    while (count--) size += parts[count].iov_len;
+    return size;
+}
+
+ssize_t send(int fd, const void *bytes, size_t size, int flags) {
+    return is_dropped(fd) ? (ssize_t)size : syscall(SYS_sendto, fd, bytes, size, flags, NULL, 0);
+}
+
+ssize_t sendmsg(int fd, const struct msghdr *message, int flags) {
+    if (is_dropped(fd)) return total_size(message->msg_iov, message->msg_iovlen);
+    return syscall(SYS_sendmsg, fd, message, flags);
+}
+
 ssize_t write(int fd, const void *bytes, size_t size) {
     return fails(WRITE_ERROR, fd) ? -1 : syscall(SYS_write, fd, bytes, size);
 }
 
 ssize_t writev(int fd, const struct iovec *parts, int count) {
+    if (is_dropped(fd)) return total_size(parts, count);
     return fails(WRITE_ERROR, fd) ? -1 : syscall(SYS_writev, fd, parts, count);
 }
 

@@ -20,7 +20,8 @@ SOURCE = pathlib.Path(__file__).with_name("faults.c")
 
 # Slot numbers, the same as in faults.c.
 CLOCK_OFFSET_MS, SYNC_ERROR, WRITE_ERROR, READ_ERROR, SYNC_DELAY_MS, IGNORE_SYNCS = range(6)
-FAIL_READS = 8
+FAIL_READS, FAIL_CLOCK = 8, 9
+DROPPED_PORTS = 12
 DISK_PATH = 16
 SLOTS = 32
 
@@ -68,6 +69,16 @@ class Faults:
     @fail_reads.setter
     def fail_reads(self, fail):
         self.set(FAIL_READS, int(fail))
+
+    def panic_in_next_request(self):
+        """Makes the clock fail once during the next request. Rust's standard library then panics."""
+        self.set(FAIL_CLOCK, 1)
+
+    def drop_to(self, ports):
+        """Silently drops what the process sends to these TCP ports, as in a network partition."""
+        count = DISK_PATH - DROPPED_PORTS
+        padding = [0] * (count - len(ports))
+        struct.pack_into(f"{count}q", self._slots, 8 * DROPPED_PORTS, *ports, *padding)
 
     def disk(self, path="", sync=0, write=0, read=0, sync_delay=0.0, ignore_syncs=False):
         """Sets the faults for files whose path contains `path`. Without arguments, removes them.

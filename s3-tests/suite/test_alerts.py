@@ -10,6 +10,7 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from botocore.exceptions import ClientError, ConnectionClosedError
 
 from cluster import Cluster
 from conftest import keys_of
@@ -173,9 +174,15 @@ def test_stalled_uploads_fire_alerts(healthy, config, alert):
         connection.close()
 
 
-def test_a_panic_fires_an_alert():
-    """Uses a made-up metric, because no request is known to cause a panic."""
-    assert alerts.firing({}, {'gateway_panics_total{instance="0", job="trioxide"}': 1}) == {"Panic"}
+def test_a_panic_fires_an_alert_and_ends_only_its_request(healthy, tmp_path):
+    faults = Faults(tmp_path / "faults")
+    server, before = healthy(env=faults.env)
+    s3 = boto(server.endpoint, keys_of(ALICE))
+    faults.panic_in_next_request()
+    with pytest.raises((ClientError, ConnectionClosedError)):
+        s3.list_buckets()
+    wait_fired(before, [server.admin], "Panic")
+    s3.create_bucket(Bucket="bucket")
 
 
 def test_lost_audit_lines_fire_an_alert(healthy, tmp_path):

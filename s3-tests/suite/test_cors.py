@@ -2,6 +2,8 @@
 
 import pytest
 
+from harness.clients import boto
+from harness.server import ROOT_KEYS
 from harness.wire import Request, exchange, path_of
 from support import refused
 
@@ -63,3 +65,22 @@ def test_rules_with_two_wildcards_are_refused(s3, bucket):
     rule = {"AllowedOrigins": ["*.a.*"], "AllowedMethods": ["GET"]}
     with refused("InvalidRequest", 400):
         s3.put_bucket_cors(Bucket=bucket, CORSConfiguration={"CORSRules": [rule]})
+
+
+def test_the_configured_origins_apply_only_to_buckets_without_rules(new_server):
+    server = new_server(config='[gateway]\ncors_origins = ["https://*.app.example"]\n')
+    s3 = boto(server.start().wait_ready().endpoint, ROOT_KEYS)
+    s3.create_bucket(Bucket="photos")
+
+    def send(method, origin):
+        headers = [("host", "127.0.0.1"), ("origin", origin),
+                   ("access-control-request-method", "PUT")]
+        response = exchange(server.endpoint, Request(method, "/photos/cat", headers=headers))
+        return response.status, response.header("access-control-allow-origin")
+
+    page = "https://www.app.example"
+    assert send("OPTIONS", page) == (200, page)
+    assert send("GET", page) == (403, page), "the page still needs a signature"
+    assert send("OPTIONS", "https://other.example") == (403, None)
+    s3.put_bucket_cors(Bucket="photos", CORSConfiguration={"CORSRules": RULES})
+    assert send("OPTIONS", page) == (403, None)

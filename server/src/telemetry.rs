@@ -32,7 +32,20 @@ pub(crate) fn start(log: &LogSection) -> Result<PrometheusHandle, TelemetryError
         }
     };
     tracing_subscriber::registry().with(lines).with(filter).init();
-    Ok(PrometheusBuilder::new().with_recommended_naming(true).install_recorder()?)
+    let handle = PrometheusBuilder::new().with_recommended_naming(true).install_recorder()?;
+    count_panics();
+    Ok(handle)
+}
+
+/// Counts the panics of all threads and tasks. The process survives most of them, so nothing else
+/// would alert the operator.
+fn count_panics() {
+    let panics = metrics::counter!("process_panics_total");
+    let print = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        panics.increment(1);
+        print(panic);
+    }));
 }
 
 /// Interval between aggregations of histogram samples. Without aggregation, a histogram would keep

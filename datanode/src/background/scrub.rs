@@ -253,7 +253,11 @@ impl Reconcile for Scrub {
         let is_over = list.ids.last().is_none_or(|last| *last < position.container);
         self.list = Some(list);
         if is_over {
-            info!(disk = %self.disk.root.display(), began = %position.began, "verified all blocks of the disk");
+            info!(
+                disk = %self.disk.root.display(),
+                began = %position.began,
+                "verified all blocks of the disk"
+            );
             metrics::counter!("datanode_scrub_rounds").increment(1);
             let took = Duration::from_millis(now.since(position.began).0);
             self.rests_until = Instant::now() + round.saturating_sub(took);
@@ -264,7 +268,7 @@ impl Reconcile for Scrub {
         }
         self.position = Some(position);
         report.container = position.container.0;
-        metrics::counter!("datanode_bytes_scrubbed").increment(report.verified_bytes);
+        metrics::counter!("datanode_scrubbed_bytes_total").increment(report.verified_bytes);
         Ok(PassStatus { requeue: Requeue::AfterInterval, report })
     }
 }
@@ -280,7 +284,11 @@ impl Container {
         let clearing = tokio::task::spawn_blocking(move || {
             let lock = container.lock_rows();
             if let Err(error) = lock.change_state(lock.state(), false) {
-                warn!(container = %container.id, %error, "cannot clear the damage mark of an intact container");
+                warn!(
+                    container = %container.id,
+                    %error,
+                    "cannot clear the damage mark of an intact container"
+                );
             }
         });
         let _ = clearing.await;

@@ -78,7 +78,7 @@ pub(crate) async fn run(
         }
         ReadFault::Ended(why) => CallError::Unknown(why),
     })?;
-    metrics::counter!("datanode_bytes_read").increment(length);
+    metrics::counter!("datanode_read_bytes_total").increment(length);
     Ok(BlockData { length, stream: reading.into_stream(first).boxed() })
 }
 
@@ -321,13 +321,23 @@ impl Reading {
             }
             ReadFault::Damaged(why) => {
                 if self.row.state != BlockState::Damaged {
-                    warn!(container = %self.container.id, block = self.local, why, "block is damaged");
+                    warn!(
+                        container = %self.container.id,
+                        block = self.local,
+                        why,
+                        "block is damaged"
+                    );
                     metrics::counter!("datanode_blocks_found_damaged").increment(1);
                 }
                 self.container.mark_block(self.local, &self.row, BlockState::Damaged).await;
             }
             ReadFault::Unreadable(why) => {
-                warn!(container = %self.container.id, block = self.local, why, "the disk cannot read a block");
+                warn!(
+                    container = %self.container.id,
+                    block = self.local,
+                    why,
+                    "the disk cannot read a block"
+                );
                 self.container.suspect(self.local);
             }
         }

@@ -157,7 +157,7 @@ async fn receive(
     let Some(incoming) = incoming else {
         return Err(CallError::Unknown("the write ended unexpectedly".to_owned()));
     };
-    metrics::counter!("datanode_bytes_written").increment(incoming.length());
+    metrics::counter!("datanode_written_bytes_total").increment(incoming.length());
     // If this fails, the write has definitely not been applied: the bytes on the disk do not form a
     // block.
     let finished =

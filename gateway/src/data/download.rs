@@ -62,7 +62,7 @@ pub(crate) async fn read_object(
     let is_part = located.pieces.first().is_some_and(|piece| piece.length > range.length());
     let mut reader =
         ReadObject { step: reservation.step, ..ReadObject::new(cx, source, located, Some(range)) };
-    metrics::counter!("gateway_bytes_read_total").increment(range.length());
+    metrics::counter!("gateway_read_bytes_total").increment(range.length());
     if range.length() <= MAX_WHOLE {
         let whole = reader.whole().await?;
         // Copy small ranges of a long piece, because a slice would keep the whole piece in memory.

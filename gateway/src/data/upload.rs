@@ -323,6 +323,6 @@ pub(crate) async fn receive(
     // work for the datanodes.
     let summary = decoder.finish()?;
     let blocks = sink.finish().await?;
-    metrics::counter!("gateway_bytes_written_total").increment(summary.length);
+    metrics::counter!("gateway_written_bytes_total").increment(summary.length);
     Ok((summary, blocks))
 }

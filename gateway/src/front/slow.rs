@@ -49,8 +49,8 @@ impl Clients {
         loop {
             tokio::time::sleep(LOOK_EVERY).await;
             let ended = self.end_slowest(min_rate, Instant::now());
-            metrics::counter!("slow_clients_ended_total", "listener" => listener)
-                .increment(ended as u64);
+            let labels = [("limit", "connections"), ("listener", listener)];
+            metrics::counter!("slow_clients_ended_total", &labels).increment(ended as u64);
             min_rate = (min_rate * 2).min(MAX_RATE);
         }
     }

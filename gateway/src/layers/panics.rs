@@ -76,7 +76,6 @@ impl<F: Future<Output = Result<Response, Infallible>>> Future for CaughtPanic<F>
 
 fn internal_error(exchange: &Exchange) -> Response {
     error!(request_id = exchange.request_id, "a request panicked");
-    metrics::counter!("gateway_panics_total").increment(1);
     // It is unknown how much of the body was read, so the connection must close after the response.
     drop(exchange.remove_body());
     exchange.refuse(S3Error::new(S3ErrorCode::InternalError))

@@ -158,7 +158,7 @@ impl MemoryPool {
         slow.sort_by_key(|(rate, _)| *rate);
         let needed = waiting.get(user).map_or(1, VecDeque::len);
         for (_, pace) in slow.into_iter().take(needed) {
-            metrics::counter!("gateway_slow_bodies_ended_total").increment(1);
+            metrics::counter!("slow_clients_ended_total", "limit" => "memory").increment(1);
             pace.end();
         }
     }

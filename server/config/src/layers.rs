@@ -96,6 +96,13 @@ const FROM_ENVIRONMENT: &[&str] = &[
 /// Variable that contains a whole configuration file, for containers without a mounted file.
 const DOCUMENT: &str = "TRIOXIDE_CONFIG_TOML";
 
+/// Variables that replace the default of a setting. The container image listens on all addresses
+/// this way. With ordinary variables, it would override the operator's file and MinIO's port.
+const DEFAULTS: [(&str, &str); 2] = [
+    ("TRIOXIDE_DEFAULT_S3_ADDR", "gateway.s3_addr"),
+    ("TRIOXIDE_DEFAULT_CONSOLE_ADDR", "console.addr"),
+];
+
 /// Other environment variables that the command line reads. They are not settings.
 const OTHER_VARIABLES: &[&str] = &["TRIOXIDE_CONFIG", "TRIOXIDE_ENDPOINT", "TRIOXIDE_CA_FILE"];
 
@@ -108,6 +115,7 @@ pub(super) fn load(
     let mut environment: BTreeMap<String, String> =
         environment.filter(|(name, _)| name.starts_with("TRIOXIDE_")).collect();
     let document = document(file, environment.remove(DOCUMENT))?;
+    let defaults = DEFAULTS.map(|(variable, key)| (variable, key, environment.remove(variable)));
     let mut table = match &document {
         Some((whence, text)) => {
             let parsed: Table = text.parse().map_err(|error| invalid(whence.clone(), &error))?;
@@ -141,6 +149,12 @@ pub(super) fn load(
     }
     let whence = document.map_or_else(|| "configuration".to_owned(), |(whence, _)| whence);
     let configured = FROM_ENVIRONMENT.iter().copied().filter(|key| is_set(&table, key)).collect();
+    for (variable, key, text) in defaults {
+        if let Some(text) = text.filter(|_| !is_set(&table, key)) {
+            set_from_text(&mut table, key, text)
+                .map_err(|error| invalid(variable.to_owned(), &error))?;
+        }
+    }
     let mut config = Config::deserialize(table).map_err(|error| invalid(whence.clone(), &error))?;
     config.configured = configured;
     (config.from_environment, config.notices) = (from_environment, notices);
@@ -450,7 +464,8 @@ mod tests {
 
     #[test]
     fn users_and_buckets_are_checked_before_anything_is_opened() {
-        let ada = "[[user]]\nid = \"ada\"\naccess_key = \"ADAKEY\"\nsecret_key = \"long-enough\"\nemail = \"a@b.c\"\n";
+        let ada = "[[user]]\nid = \"ada\"\naccess_key = \"ADAKEY\"\nsecret_key = \"long-enough\"\n\
+            email = \"a@b.c\"\n";
         let user = |rest: &str| format!("{ada}[[user]]\n{rest}");
         for (text, told) in [
             (
@@ -531,7 +546,8 @@ mod tests {
                 "iam.user \"c\": not a usable secret key",
             ),
             (
-                "[[iam.user]]\nname = \"c\"\naccess_key = \"CKEY\"\nsecret_key = \"long-enough\"\nsecret_key_env = \"X\"",
+                "[[iam.user]]\nname = \"c\"\naccess_key = \"CKEY\"\nsecret_key = \"long-enough\"\n\
+                 secret_key_env = \"X\"",
                 "one of secret_key, secret_key_file and secret_key_env",
             ),
             (
@@ -540,7 +556,8 @@ mod tests {
             ),
             ("[[iam.user]]\nname = \"c\"\npolicys = []", "did you mean `policies`?"),
             (
-                "[[user]]\nid = \"ada\"\naccess_key = \"KEY1\"\nsecret_key = \"long-enough\"\n[[iam.user]]\nname = \"c\"\naccess_key = \"KEY1\"\nsecret_key = \"long-enough\"",
+                "[[user]]\nid = \"ada\"\naccess_key = \"KEY1\"\nsecret_key = \"long-enough\"\n\
+                 [[iam.user]]\nname = \"c\"\naccess_key = \"KEY1\"\nsecret_key = \"long-enough\"",
                 "same access key",
             ),
         ] {
@@ -552,7 +569,8 @@ mod tests {
     #[test]
     fn users_and_buckets_come_from_the_file() {
         let config = load_text(
-            "[[user]]\nid = \"ada\"\naccess_key = \"ADAKEY\"\nsecret_key = \"long-enough\"\n[[bucket]]\nname = \"logs\"\nowner = \"ada\"",
+            "[[user]]\nid = \"ada\"\naccess_key = \"ADAKEY\"\nsecret_key = \"long-enough\"\n\
+             [[bucket]]\nname = \"logs\"\nowner = \"ada\"",
             &[],
         )
         .expect("good");

@@ -115,6 +115,9 @@ pub struct GatewaySection {
     /// Domains for websites: `bucket.DOMAIN`. On the website listener, any other host is the full
     /// name of a bucket.
     pub website_domains: Vec<String>,
+    /// Origins of the web pages that may use buckets without a CORS configuration. `None` allows
+    /// no page, unless the server starts with MinIO's arguments.
+    pub cors_origins: Option<Vec<String>>,
     /// Addresses or networks of proxies whose `X-Forwarded-…` headers are trusted.
     pub trusted_proxies: Vec<String>,
     /// Accepts Signature Version 2 in headers. Presigned URLs and forms can always use it.
@@ -152,6 +155,7 @@ impl Default for GatewaySection {
             region: "us-east-1".to_owned(),
             website_addr: None,
             website_domains: Vec::new(),
+            cors_origins: None,
             trusted_proxies: Vec::new(),
             sigv2: false,
             sse_c_over_http: false,

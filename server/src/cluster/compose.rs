@@ -227,7 +227,8 @@ pub(crate) fn gateway_config(
     let trusted_proxies = gateway::TrustedProxies::parse(&config.gateway.trusted_proxies).ok_or(
         gateway::InvalidConfig {
             field: "trusted_proxies",
-            why: "must be addresses or networks such as 10.0.0.0/8, and must not match every address",
+            why: "must be addresses or networks such as 10.0.0.0/8, and must not match every \
+                address",
         },
     )?;
     let region = gateway::Region::parse(&config.gateway.region).ok_or(gateway::InvalidConfig {
@@ -245,6 +246,7 @@ pub(crate) fn gateway_config(
         sse_c_over_http: config.gateway.sse_c_over_http,
         domains: config.gateway.domains.clone(),
         website_domains: config.gateway.website_domains.clone(),
+        cors_origins: config.gateway.cors_origins.clone().unwrap_or_default(),
         max_connections: config.gateway.max_connections,
         max_connections_per_address: config.gateway.max_connections_per_address,
         keep_alive: config.gateway.keep_alive.0,

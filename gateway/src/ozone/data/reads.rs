@@ -145,7 +145,7 @@ impl Command<'_> {
         let range = range.map_err(unreadable)?;
         let mut reader = ReadObject::new(&self.cx, source, located, Some(range));
         let data = reader.whole().await.map_err(unreadable)?;
-        metrics::counter!("gateway_bytes_read_total").increment(length);
+        metrics::counter!("gateway_read_bytes_total").increment(length);
         Ok(data)
     }
 }

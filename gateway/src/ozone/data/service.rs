@@ -146,7 +146,7 @@ impl FrontEnd {
         }
         chunks::verify(&data, &chunk.checksums)
             .map_err(|error| Failure::new(ResultCode::ChecksumMismatch, error.to_string()))?;
-        metrics::counter!("gateway_bytes_written_total").increment(chunk.length);
+        metrics::counter!("gateway_written_bytes_total").increment(chunk.length);
         file.write(&command.cx, number, chunk.offset, data).await?;
         let committed = match put_block {
             Some(put) => Some(self.put_block(grant, &put).await?),

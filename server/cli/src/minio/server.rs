@@ -1,9 +1,9 @@
 //! Arguments and environment variables of MinIO's server.
 //!
 //! `server /data --console-address ":9001"` starts Trioxide like MinIO: with S3 on port 9000, for
-//! every region, and with a bucket for each directory in `/data`. An address or region that the
-//! operator has configured stays in effect. Settings without an equivalent are ignored and logged
-//! once.
+//! every region, for web pages from every origin, and with a bucket for each directory in `/data`.
+//! These defaults do not replace what the operator has configured. Settings without an equivalent
+//! are ignored and logged once.
 
 use std::ffi::OsString;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -25,17 +25,19 @@ const DATA_OF_MINIO: &str = ".minio.sys";
 const OWN_FOLDERS: [&str; 6] = ["blocks", "om", "pki", "pki-admin", "raft", "scm"];
 
 /// Variables with an equivalent in Trioxide.
-const KNOWN_VARIABLES: [&str; 8] = [
+const KNOWN_VARIABLES: [&str; 9] = [
     "MINIO_ROOT_USER",
     "MINIO_ROOT_PASSWORD",
     "MINIO_ACCESS_KEY",
     "MINIO_SECRET_KEY",
     DOMAIN,
+    ORIGINS,
     REGIONS[0],
     REGIONS[1],
     REGIONS[2],
 ];
 const DOMAIN: &str = "MINIO_DOMAIN";
+const ORIGINS: &str = "MINIO_API_CORS_ALLOW_ORIGIN";
 const REGIONS: [&str; 3] = ["MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME"];
 
 /// Arguments of `minio server`. They are hidden from the help, because `trioxide server` has native
@@ -104,7 +106,11 @@ impl ServerCompat {
             config.gateway.region = region.unwrap_or_else(|| "any".to_owned());
         }
         if let Some(domains) = variable(DOMAIN) {
-            config.gateway.domains.extend(domains.split(',').map(|name| name.trim().to_owned()));
+            config.gateway.domains.extend(split_list(&domains));
+        }
+        let origins = config.gateway.cors_origins.get_or_insert_with(|| vec!["*".to_owned()]);
+        if let Some(list) = variable(ORIGINS) {
+            *origins = split_list(&list);
         }
         if self.json {
             config.log.format = LogFormat::Json;
@@ -163,6 +169,10 @@ impl ServerCompat {
         let unknown = variables.filter(|name| !KNOWN_VARIABLES.contains(&name.as_str()));
         flags.chain(unknown).collect()
     }
+}
+
+fn split_list(text: &str) -> Vec<String> {
+    text.split(',').map(|item| item.trim().to_owned()).collect()
 }
 
 /// Parses an address such as `:9000`, which means all addresses of this machine. The port is
