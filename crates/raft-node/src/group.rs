@@ -65,6 +65,8 @@ struct Inner {
     /// number of calls in flight is limited elsewhere.
     readers: mpsc::UnboundedSender<Reader>,
     leadership: watch::Receiver<Leadership>,
+    /// Term of the last successful round of [`reads`] in this process, or zero.
+    confirmed_term: AtomicU64,
     /// Index of the last entry that a flush has made durable.
     durable: AtomicU64,
     /// Limits the total size of the commands in flight, in units of [`PROPOSAL_UNIT`].
@@ -112,7 +114,7 @@ impl Group {
     pub(crate) fn start(id: GroupId, parts: Parts, config: HostConfig, failure: Failure) -> Self {
         let Parts { raft, adapter, wal, network, contact } = parts;
         let (readers, waiting) = mpsc::unbounded_channel();
-        let (told, leadership) = watch::channel(Leadership::default());
+        let (publisher, leadership) = watch::channel(Leadership::default());
         let me = *raft.node_id();
         let durable = AtomicU64::new(adapter.applied().index().0);
         let proposals = Semaphore::new((config.proposal_bytes / PROPOSAL_UNIT).max(1));
@@ -127,6 +129,7 @@ impl Group {
             config,
             readers,
             leadership,
+            confirmed_term: AtomicU64::new(0),
             durable,
             proposals,
             compacting: tokio::sync::Mutex::default(),
@@ -136,7 +139,7 @@ impl Group {
             handing_over: AtomicUsize::new(0),
             tasks: Shutdown::default(),
         }));
-        group.0.tasks.spawn_until(watch_leadership(group.clone(), told));
+        group.0.tasks.spawn_until(watch_leadership(group.clone(), publisher));
         group.0.tasks.spawn_until(compaction::write_behind(group.clone()));
         group.0.tasks.spawn_until(checks::check_received(group.clone()));
         group.0.tasks.spawn_until(reads::serve(group.clone(), waiting));
@@ -327,6 +330,10 @@ impl Group {
     /// acknowledged before the call. Only the leader can confirm this. It asks the other members
     /// whether they still follow it, and one round of requests serves all waiting reads.
     pub async fn read_barrier(&self, deadline: Instant) -> Result<(), ProposeError> {
+        if self.can_read_alone() {
+            metrics::counter!("raft_reads").increment(1);
+            return Ok(());
+        }
         let until = tokio::time::Instant::from_std(deadline);
         let leader_deadline = self.leader_deadline(deadline);
         let stopped = || ProposeError::Stopped("shut down".to_owned());
@@ -471,12 +478,20 @@ impl Group {
         // The flush only makes the next start faster. Without it, the changes are replayed from the
         // log.
         if let Err(fault) = self.flush().await {
-            tracing::error!(group = %self.0.id, %fault, "cannot flush the state machine before stopping");
+            tracing::error!(
+                group = %self.0.id,
+                %fault,
+                "cannot flush the state machine before stopping"
+            );
         }
     }
 
     fn fail(&self, why: String) {
-        tracing::error!(group = %self.0.id, %why, "unrecoverable fault in a Raft group; the process will exit");
+        tracing::error!(
+            group = %self.0.id,
+            %why,
+            "unrecoverable fault in a Raft group; the process will exit"
+        );
         self.0.failure.send_if_modified(|failure| {
             let first = failure.is_none();
             failure.get_or_insert(why);
@@ -501,7 +516,7 @@ fn leader_of(metrics: &RaftServerMetrics<TypeConfig>) -> Option<(MemberId, Endpo
 }
 
 /// Reports every change of leader, and stops when the Raft core stops.
-async fn watch_leadership(group: Group, told: watch::Sender<Leadership>) {
+async fn watch_leadership(group: Group, publisher: watch::Sender<Leadership>) {
     // These metrics change only when the role of a member changes. The full metrics change with
     // every entry.
     let mut metrics = group.0.raft.server_metrics();
@@ -514,7 +529,7 @@ async fn watch_leadership(group: Group, told: watch::Sender<Leadership>) {
                 term: seen.vote.leader_id.term,
             }
         };
-        told.send_if_modified(|known| {
+        publisher.send_if_modified(|known| {
             let changed = *known != leadership;
             *known = leadership;
             changed

@@ -6,6 +6,7 @@
 //! waiting when it began, so its cost does not grow with the number of reads.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
@@ -44,6 +45,23 @@ pub(super) async fn serve(group: Group, mut queue: mpsc::UnboundedReceiver<Reade
 }
 
 impl Group {
+    /// Returns whether a read needs no round, because this member is the only voter.
+    ///
+    /// The first round of a term has waited for all earlier entries, and later writes are applied
+    /// before they are acknowledged. Other members cannot elect a leader without this one until it
+    /// has applied a change of the voters.
+    pub(super) fn can_read_alone(&self) -> bool {
+        let confirmed = self.0.confirmed_term.load(Ordering::Acquire);
+        let leads = {
+            let leadership = self.0.leadership.borrow();
+            leadership.is_me && leadership.term == confirmed && confirmed > 0
+        };
+        leads
+            && self.0.adapter.is_only_voter(self.0.me)
+            && !self.0.stopped.load(Ordering::Relaxed)
+            && self.0.failure.borrow().is_none()
+    }
+
     async fn confirm_reads(&self) -> Result<(), ReadRefused> {
         let timings = &self.0.config.timings;
         // The Raft core refuses the read while this member is not the leader or is transferring
@@ -70,6 +88,7 @@ impl Group {
             .await_ready(&self.0.raft)
             .await
             .map_err(|why| ReadRefused::Stopped(why.to_string()))?;
+        self.0.confirmed_term.store(vote.term, Ordering::Release);
         Ok(())
     }
 

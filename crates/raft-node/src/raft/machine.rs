@@ -122,6 +122,12 @@ impl MachineAdapter {
         &self.shared.machine
     }
 
+    /// Returns whether `member` is the only voter in the applied state.
+    pub(crate) fn is_only_voter(&self, member: u64) -> bool {
+        let applied = self.shared.applied.lock();
+        matches!(&applied.members.voters[..], [set] if set.len() == 1 && set.contains(&member))
+    }
+
     pub(crate) fn applied(&self) -> Progress {
         self.shared.applied.lock().clone()
     }
@@ -135,7 +141,11 @@ impl MachineAdapter {
         if durable < progress.index() {
             // Some applied entries are not durable yet. They stay in the log until a later flush
             // succeeds.
-            tracing::warn!(%durable, applied = %progress.index(), "some applied entries are not on disk yet; they stay in the log");
+            tracing::warn!(
+                %durable,
+                applied = %progress.index(),
+                "some applied entries are not on disk yet; they stay in the log"
+            );
         } else if marked.last_index() < progress.last_index() {
             *marked = progress;
         }

@@ -251,3 +251,41 @@ async fn a_new_leader_answers_reads_among_members_of_an_older_version() {
     let read = leader.group.read_barrier(Instant::now() + Duration::from_millis(100)).await;
     assert!(read.is_err(), "nobody answered");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_only_voter_replays_its_log_before_it_serves_reads() {
+    let mut cluster = Cluster::start_with(&[1], |config, transport| {
+        config.compaction.flush_every = Duration::from_secs(3600);
+        transport
+    })
+    .await;
+    for round in 0..3 {
+        for number in 0..20 {
+            cluster.leader().await.set("last", &format!("{round}.{number}")).await;
+        }
+        cluster.kill(1).await;
+        cluster.restart(1).await;
+        let (member, deadline) = (&cluster.members[&1], soon());
+        while member.group.read_barrier(deadline).await.is_err() {
+            assert!(Instant::now() < deadline, "the member serves no reads");
+        }
+        assert_eq!(member.word("last"), Some(format!("{round}.19")));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_reads_without_a_round_only_while_it_is_the_only_voter() {
+    let mut cluster = Cluster::start(&[1]).await;
+    let group = cluster.leader().await.group.clone();
+    group.read_barrier(soon()).await.expect("the only voter can read");
+    let immediate = futures_util::FutureExt::now_or_never(group.read_barrier(soon()));
+    assert!(matches!(immediate, Some(Ok(()))), "the second read waited");
+
+    let other = group.allocate_member_id(soon()).await.expect("an id");
+    cluster.restart(other.0).await;
+    group.add_learner(other, endpoint(other.0), soon()).await.expect("added");
+    group.promote(other, soon()).await.expect("promoted");
+    cluster.stop(other.0).await;
+    let read = group.read_barrier(Instant::now() + Duration::from_millis(300)).await;
+    assert!(read.is_err(), "one of two voters served a read");
+}
