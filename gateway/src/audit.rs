@@ -49,10 +49,13 @@ pub trait AuditSink: Send + Sync + fmt::Debug {
     }
 }
 
-/// Maximum number of lines in the queue: a few seconds' worth at full load.
-const MAX_WAITING_LINES: usize = 65_536;
+/// Maximum number of lines in the queue: about a second's worth at full load.
+const MAX_WAITING_LINES: usize = 32_768;
 /// Maximum size of the queue, in bytes. A typical line is 400 bytes long.
-const MAX_WAITING_BYTES: usize = 32 << 20;
+const MAX_WAITING_BYTES: usize = 8 << 20;
+/// Pause of the writer after it has emptied the queue. Lines that arrive during the pause do not
+/// wake the writer's thread, and share one write.
+const BATCH_INTERVAL: Duration = Duration::from_millis(10);
 /// Size at which a batch of lines is written.
 const BATCH_BYTES: usize = 64 << 10;
 const FLUSH_WITHIN: Duration = Duration::from_secs(5);
@@ -63,12 +66,12 @@ const REPORT_LOSS_FOR: Duration = Duration::from_secs(3600);
 /// reader does not delay requests.
 #[derive(Debug)]
 pub struct AuditLog {
-    entries: SyncSender<Entry>,
+    entries: SyncSender<Message>,
     waiting_bytes: Arc<AtomicUsize>,
     losses: Arc<Losses>,
 }
 
-enum Entry {
+enum Message {
     Line(String),
     /// Signals this channel once all earlier lines have been written.
     Flush(Sender<()>),
@@ -104,7 +107,7 @@ impl AuditSink for AuditLog {
     fn record(&self, line: String) {
         let length = line.len();
         let waiting = self.waiting_bytes.fetch_add(length, Ordering::AcqRel);
-        if waiting + length > MAX_WAITING_BYTES || self.entries.try_send(Entry::Line(line)).is_err()
+        if waiting + length > MAX_WAITING_BYTES || self.entries.try_send(Message::Line(line)).is_err()
         {
             self.waiting_bytes.fetch_sub(length, Ordering::AcqRel);
             self.losses.add(1, "lines arrived faster than they could be written");
@@ -113,7 +116,7 @@ impl AuditSink for AuditLog {
 
     fn flush(&self) {
         let (done, written) = channel();
-        if self.entries.send(Entry::Flush(done)).is_ok() {
+        if self.entries.send(Message::Flush(done)).is_ok() {
             // A stalled reader of our output must not delay process exit.
             let _ = written.recv_timeout(FLUSH_WITHIN);
         }
@@ -235,7 +238,7 @@ impl Output {
 /// Writes batches of lines until the [`AuditLog`] is dropped. Errors do not end the loop.
 fn write_all(
     output: &mut Output,
-    queue: &Receiver<Entry>,
+    queue: &Receiver<Message>,
     waiting_bytes: &AtomicUsize,
     losses: &Losses,
 ) {
@@ -243,12 +246,12 @@ fn write_all(
         let (mut batch, mut flushed) = (Vec::new(), Vec::new());
         for entry in std::iter::once(first).chain(queue.try_iter()) {
             match entry {
-                Entry::Line(line) => {
+                Message::Line(line) => {
                     waiting_bytes.fetch_sub(line.len(), Ordering::AcqRel);
                     batch.extend_from_slice(line.as_bytes());
                     batch.push(b'\n');
                 }
-                Entry::Flush(done) => flushed.push(done),
+                Message::Flush(done) => flushed.push(done),
             }
             if batch.len() >= BATCH_BYTES {
                 break;
@@ -274,6 +277,9 @@ fn write_all(
         }
         for done in flushed {
             let _ = done.send(());
+        }
+        if batch.len() < BATCH_BYTES {
+            thread::sleep(BATCH_INTERVAL);
         }
     }
 }
@@ -330,7 +336,9 @@ pub struct AuditRecord {
 
 impl AuditRecord {
     pub fn to_line(&self) -> String {
-        serde_json::to_string(self).unwrap_or_default()
+        let mut line = Vec::with_capacity(512);
+        serde_json::to_writer(&mut line, self).expect("all keys of a record are strings");
+        String::from_utf8(line).expect("JSON is UTF-8")
     }
 }
 
