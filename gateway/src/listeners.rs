@@ -32,12 +32,13 @@ impl Gateway {
     /// The work runs in a task that the shutdown tracks, so
     /// [`Shutdown::drained`](runtime::Shutdown::drained) waits for the requests even if this future
     /// is dropped.
-    pub async fn serve(self, listener: TcpListener) -> std::io::Result<()> {
-        let shutdown = self.shutdown.clone();
-        shutdown
-            .spawn(self.run(listener))
-            .await
-            .unwrap_or_else(|ended| Err(std::io::Error::other(ended)))
+    pub fn serve(self, listener: TcpListener) -> BoxFuture<'static, std::io::Result<()>> {
+        // The body of an `async fn` would be compiled in the caller's package, and with it the
+        // HTTP stack and the Ozone front end.
+        Box::pin(async move {
+            let served = self.shutdown.clone().spawn(self.run(listener)).await;
+            served.unwrap_or_else(|ended| Err(std::io::Error::other(ended)))
+        })
     }
 
     async fn run(self, listener: TcpListener) -> std::io::Result<()> {

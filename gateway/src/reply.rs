@@ -91,6 +91,8 @@ pub(crate) fn empty(status: StatusCode) -> Reply {
 pub(crate) fn with_body(status: StatusCode, body: ReplyBody) -> Reply {
     let mut reply = Reply::new(body);
     *reply.status_mut() = status;
+    // Make room for the usual headers, so that the map does not grow several times.
+    reply.headers_mut().reserve(12);
     reply
 }
 

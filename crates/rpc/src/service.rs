@@ -87,7 +87,7 @@ where
 }
 
 fn encode<T: Encode<()>>(value: &T) -> Bytes {
-    let mut bytes = Vec::new();
+    let mut bytes = Vec::with_capacity(256);
     #[expect(clippy::expect_used, reason = "writing to a Vec cannot fail")]
     minicbor::encode(value, &mut bytes).expect("writing to a Vec cannot fail");
     Bytes::from(bytes)
@@ -116,14 +116,19 @@ macro_rules! service {
     (
         $(#[$doc:meta])*
         pub trait $name:ident = $id:literal, client $client:ident, server $server:ident {
-            $($(#[$method_doc:meta])* $number:literal $method:ident($request:ty) -> $reply:ty, rejects $rejection:ty, from [$($role:ident),* $(,)?];)*
+            $($(#[$method_doc:meta])* $number:literal $method:ident($request:ty) -> $reply:ty,
+                rejects $rejection:ty, from [$($role:ident),* $(,)?];)*
         }
     ) => {
         $(#[$doc])*
         #[$crate::async_trait]
         pub trait $name: Send + Sync + 'static {
             $($(#[$method_doc])*
-            async fn $method(&self, cx: $crate::CallContext, request: $request) -> Result<$reply, $crate::CallError<$rejection>>;)*
+            async fn $method(
+                &self,
+                cx: $crate::CallContext,
+                request: $request,
+            ) -> Result<$reply, $crate::CallError<$rejection>>;)*
         }
 
         #[doc = concat!("[`", stringify!($name), "`] over a connection.")]
@@ -138,7 +143,11 @@ macro_rules! service {
 
         #[$crate::async_trait]
         impl $name for $client {
-            $(async fn $method(&self, cx: $crate::CallContext, request: $request) -> Result<$reply, $crate::CallError<$rejection>> {
+            $(async fn $method(
+                &self,
+                cx: $crate::CallContext,
+                request: $request,
+            ) -> Result<$reply, $crate::CallError<$rejection>> {
                 let method = $crate::MethodId { service: $id, method: $number };
                 let request = $crate::macro_support::encode_request(&request);
                 $crate::macro_support::decode_reply(self.0.call(method, cx, request).await)
@@ -159,17 +168,27 @@ macro_rules! service {
         impl $crate::Service for $server {
             fn id(&self) -> u8 { $id }
 
-            async fn handle(&self, method: u8, cx: $crate::CallContext, request: $crate::macro_support::Bytes)
-                -> Result<$crate::Reply, $crate::CallFault>
-            {
+            async fn handle(
+                &self,
+                method: u8,
+                cx: $crate::CallContext,
+                request: $crate::macro_support::Bytes,
+            ) -> Result<$crate::Reply, $crate::CallFault> {
                 if cx.is_over() {
                     return Err($crate::CallFault::NotApplied($crate::NotApplied::TooLate));
                 }
                 match method {
                     $($number => {
                         if !cx.peer.is_one_of(&[$($crate::PeerRole::$role),*]) {
-                            let why = format!("{:?} may not call {}::{}", cx.peer, stringify!($name), stringify!($method));
-                            return Err($crate::CallFault::NotApplied($crate::NotApplied::Refused(why)));
+                            let why = format!(
+                                "{:?} may not call {}::{}",
+                                cx.peer,
+                                stringify!($name),
+                                stringify!($method)
+                            );
+                            return Err(
+                                $crate::CallFault::NotApplied($crate::NotApplied::Refused(why))
+                            );
                         }
                         let request = $crate::macro_support::decode_request(&request)?;
                         $crate::macro_support::encode_reply(self.0.$method(cx, request).await)

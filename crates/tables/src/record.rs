@@ -9,7 +9,8 @@ use crate::StorageFault;
 /// # Panics
 /// Never, because writing to memory cannot fail.
 pub fn encode<T: Encode<()>>(value: &T) -> Vec<u8> {
-    let mut bytes = Vec::new();
+    // Skip the smallest sizes: almost every value outgrows them.
+    let mut bytes = Vec::with_capacity(64);
     #[expect(clippy::expect_used, reason = "writing to a Vec cannot fail")]
     minicbor::encode(value, &mut bytes).expect("writing to a Vec cannot fail");
     bytes

@@ -19,17 +19,34 @@ pub fn format_http_date(at: Timestamp) -> String {
 
 /// Formats a time for XML bodies: `1994-11-06T08:49:37.000Z`.
 pub fn format_iso8601(at: Timestamp) -> String {
-    let t = utc(at);
-    format!(
-        "{:04}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z",
-        t.year(),
-        u8::from(t.month()),
-        t.day(),
-        t.hour(),
-        t.minute(),
-        t.second(),
-        t.millisecond()
+    let [year, month, day, hour, minute, second] = civil(at);
+    let millisecond = (at.0.min(LAST) % 1000) as u32;
+    fill(
+        "0000-00-00T00:00:00.000Z",
+        &[
+            (4, year),
+            (7, month),
+            (10, day),
+            (13, hour),
+            (16, minute),
+            (19, second),
+            (23, millisecond),
+        ],
     )
+}
+
+/// Writes numbers over the zeros of a template. Each field has the offset at which it ends, and its
+/// value. Every request and every listed object needs a time, and `format!` is slow at padding.
+fn fill(template: &str, fields: &[(usize, u32)]) -> String {
+    let mut text = template.as_bytes().to_vec();
+    for &(mut end, mut value) in fields {
+        while value > 0 {
+            end -= 1;
+            text[end] = b'0' + (value % 10) as u8;
+            value /= 10;
+        }
+    }
+    String::from_utf8(text).expect("only digits were replaced")
 }
 
 /// Formats the time of a bucket, object, part or upload for XML bodies: `1994-11-06T08:49:37.000Z`.
@@ -42,8 +59,9 @@ pub fn format_xml_time(at: Timestamp) -> String {
 
 /// Formats a time for Signature Version 4: `19941106T084937Z`.
 pub fn format_iso_basic(at: Timestamp) -> String {
-    let t = utc(at);
-    format!("{}T{:02}{:02}{:02}Z", format_scope_date(at), t.hour(), t.minute(), t.second())
+    let [year, month, day, hour, minute, second] = civil(at);
+    let fields = [(4, year), (6, month), (8, day), (11, hour), (13, minute), (15, second)];
+    fill("00000000T000000Z", &fields)
 }
 
 /// Formats a time for access logs: `06/Nov/1994:08:49:37 +0000`.
@@ -76,8 +94,8 @@ pub(crate) fn civil(at: Timestamp) -> [u32; 6] {
 
 /// Formats the date of a credential scope: `19941106`.
 pub fn format_scope_date(at: Timestamp) -> String {
-    let t = utc(at);
-    format!("{:04}{:02}{:02}", t.year(), u8::from(t.month()), t.day())
+    let [year, month, day, ..] = civil(at);
+    fill("00000000", &[(4, year), (6, month), (8, day)])
 }
 
 /// Parses `19941106T084937Z` and no other format.

@@ -3,7 +3,7 @@
 use std::future::Future;
 use std::time::Instant;
 
-use om_access::{AdminAction, Denied, Identity, RequestFacts, identify};
+use om_access::{AdminAction, Denied, Identity, RequestProperties, identify};
 use om_api as api;
 use om_core::rows::{BucketRow, UserId};
 use om_core::{namespace, native_acl};
@@ -222,8 +222,9 @@ impl OmService {
             }
             _ => None,
         };
-        let facts = RequestFacts { volume: volume.as_ref(), ..facts(by, self.clock.now()) };
-        om_access::administer(&identity, action, of, &facts).map_err(|why| {
+        let properties =
+            RequestProperties { volume: volume.as_ref(), ..properties(by, self.clock.now()) };
+        om_access::administer(&identity, action, of, &properties).map_err(|why| {
             let bucket = match action {
                 AdminAction::CreateBucket(path)
                 | AdminAction::BeginBucket(_, path)
@@ -231,7 +232,7 @@ impl OmService {
                 _ => None,
             };
             self.refused_bucket(by, &identity, bucket, || {
-                om_access::explain(&identity, action, &facts)
+                om_access::explain(&identity, action, &properties)
             });
             denied(why)
         })?;
@@ -266,11 +267,11 @@ impl OmService {
 }
 
 /// Returns the properties of the request that policies can check.
-pub(super) fn facts(by: &api::Requester, now: Timestamp) -> RequestFacts<'_> {
+pub(super) fn properties(by: &api::Requester, now: Timestamp) -> RequestProperties<'_> {
     let Some(context) = by.context() else {
-        return RequestFacts { now, ..RequestFacts::default() };
+        return RequestProperties { now, ..RequestProperties::default() };
     };
-    RequestFacts {
+    RequestProperties {
         now,
         source: context.source,
         is_secure: context.is_secure,
@@ -299,22 +300,21 @@ pub(super) fn find_bucket(
     namespace::bucket_by_path(tables, path)
 }
 
-pub(super) async fn measured<T, R>(
-    method: &'static str,
-    call: impl Future<Output = Result<T, CallError<R>>>,
-) -> Result<T, CallError<R>> {
-    let started = Instant::now();
-    let outcome = call.await;
-    let word = match &outcome {
+/// Returns the outcome of a call as a metric label.
+pub(super) fn outcome_label<T, R>(outcome: &Result<T, CallError<R>>) -> &'static str {
+    match outcome {
         Ok(_) => "ok",
         Err(CallError::Rejected(_)) => "rejected",
         Err(CallError::NotApplied(_)) => "not_applied",
         Err(CallError::Unknown(_)) => "unknown",
-    };
-    metrics::counter!("om_calls_total", "method" => method, "outcome" => word).increment(1);
+    }
+}
+
+/// Records a finished call in the metrics.
+pub(super) fn record(method: &'static str, outcome: &'static str, started: Instant) {
+    metrics::counter!("om_calls_total", "method" => method, "outcome" => outcome).increment(1);
     metrics::histogram!("om_call_seconds", "method" => method)
         .record(started.elapsed().as_secs_f64());
-    outcome
 }
 
 #[cfg(test)]

@@ -246,12 +246,18 @@ macro_rules! methods {
     ($($method:ident($request:ty) -> $reply:ty, rejects $rejection:ty;)*) => {
         #[rpc::async_trait]
         impl Om for OmService {
-            $(async fn $method(&self, cx: CallContext, request: $request) -> Result<$reply, CallError<$rejection>> {
-                let call = async {
-                    request_check::check(&cx, &request).map_err(CallError::NotApplied)?;
-                    self.$method(cx, request).await
+            $(async fn $method(
+                &self,
+                cx: CallContext,
+                request: $request,
+            ) -> Result<$reply, CallError<$rejection>> {
+                let started = std::time::Instant::now();
+                let outcome = match request_check::check(&cx, &request) {
+                    Ok(()) => self.$method(cx, request).await,
+                    Err(refused) => Err(CallError::NotApplied(refused)),
                 };
-                calls::measured(stringify!($method), call).await
+                calls::record(stringify!($method), calls::outcome_label(&outcome), started);
+                outcome
             })*
         }
     };
@@ -277,7 +283,8 @@ methods! {
     abandon_key(api::AbandonKey) -> (), rejects Never;
     lookup_key(api::LookupKey) -> api::ObjectRead, rejects api::LookupRejected;
     delete_key(api::DeleteKey) -> api::DeletedKey, rejects api::DeleteKeyRejected;
-    delete_keys(api::DeleteKeys) -> Vec<Result<api::DeletedKey, api::DeleteKeyRejected>>, rejects api::BucketRejected;
+    delete_keys(api::DeleteKeys) -> Vec<Result<api::DeletedKey, api::DeleteKeyRejected>>,
+        rejects api::BucketRejected;
     copy_key(api::CopyKey) -> api::KeyCopied, rejects api::CopyRejected;
     list_keys(api::ListKeys) -> api::KeyPage, rejects api::BucketRejected;
     list_versions(api::ListVersions) -> api::VersionPage, rejects api::BucketRejected;
@@ -286,7 +293,8 @@ methods! {
     update_version(api::UpdateVersion) -> api::VersionUpdated, rejects api::UpdateVersionRejected;
     get_acl(api::GetAcl) -> api::AclInfo, rejects api::AclRejected;
     set_acl(api::SetAcl) -> api::AclSet, rejects api::AclRejected;
-    get_account_block(api::GetAccountBlock) -> Option<bucket_config::PublicAccessBlock>, rejects api::Denied;
+    get_account_block(api::GetAccountBlock) -> Option<bucket_config::PublicAccessBlock>,
+        rejects api::Denied;
     set_account_block(api::SetAccountBlock) -> (), rejects api::Denied;
     create_upload(api::CreateUpload) -> api::UploadCreated, rejects api::CreateUploadRejected;
     open_part(api::OpenPart) -> api::OpenedKey, rejects api::OpenPartRejected;

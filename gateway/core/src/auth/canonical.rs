@@ -3,7 +3,7 @@
 
 use std::borrow::Cow;
 
-use super::signature::sha256_hex;
+use super::signature::{Scope, hash_to_hex, sha256_hex};
 use super::{ALGORITHM, AuthSource, PayloadMode, SignedRequest};
 use crate::dates::format_iso_basic;
 use crate::encoding::{Slash, percent_decode, percent_encode};
@@ -19,19 +19,9 @@ enum HeaderText {
     Latin1,
 }
 
-/// How to treat the path.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum PathText {
-    /// Decoded and re-encoded by the rules of Signature Version 4, as S3 does.
-    Encoded,
-    /// Unchanged. Some clients encode fewer characters than the rules require, and sign the path as
-    /// they send it.
-    Raw,
-}
-
 /// Returns the canonical request exactly as specified.
 pub fn canonical_request(head: &RequestHead, signed: &SignedRequest) -> String {
-    String::from_utf8_lossy(&build(head, signed, PathText::Encoded, HeaderText::Raw)).into_owned()
+    String::from_utf8_lossy(&build(head, signed, &canonical_path(head), HeaderText::Raw)).into_owned()
 }
 
 /// Returns all canonical requests that a legitimate client may have signed, without duplicates. The
@@ -39,14 +29,15 @@ pub fn canonical_request(head: &RequestHead, signed: &SignedRequest) -> String {
 pub(super) fn canonical_variants(head: &RequestHead, signed: &SignedRequest) -> Vec<Vec<u8>> {
     let mut variants: Vec<Vec<u8>> = Vec::with_capacity(1);
     let ascii = head.headers.values().all(|value| value.as_bytes().is_ascii());
-    let path_is_canonical = canonical_path(head) == head.target.raw_path();
-    let paths: &[PathText] =
-        if path_is_canonical { &[PathText::Encoded] } else { &[PathText::Encoded, PathText::Raw] };
+    // Some clients encode fewer characters than the rules require, and sign the path as they send
+    // it.
+    let (encoded, raw) = (canonical_path(head), head.target.raw_path());
+    let paths = std::iter::once(encoded.as_str()).chain((encoded != raw).then_some(raw));
     let texts: &[HeaderText] =
         if ascii { &[HeaderText::Raw] } else { &[HeaderText::Raw, HeaderText::Latin1] };
     for path in paths {
         for text in texts {
-            variants.push(build(head, signed, *path, *text));
+            variants.push(build(head, signed, path, *text));
         }
     }
     variants
@@ -54,33 +45,26 @@ pub(super) fn canonical_variants(head: &RequestHead, signed: &SignedRequest) -> 
 
 /// Returns the string to sign: algorithm, time, scope and the hash of the canonical request.
 pub fn string_to_sign(signed: &SignedRequest, canonical: impl AsRef<[u8]>) -> String {
-    format!(
-        "{ALGORITHM}\n{}\n{}\n{}",
-        format_iso_basic(signed.signed_at),
-        signed.scope,
-        sha256_hex(canonical.as_ref())
-    )
+    let Scope { date, region, service } = &signed.scope;
+    let (time, hash) = (format_iso_basic(signed.signed_at), sha256_hex(canonical.as_ref()));
+    [ALGORITHM, "\n", &time, "\n", date, "/", region, "/", service, "/aws4_request\n", &hash]
+        .concat()
 }
 
-fn build(head: &RequestHead, signed: &SignedRequest, path: PathText, text: HeaderText) -> Vec<u8> {
+fn build(head: &RequestHead, signed: &SignedRequest, path: &str, text: HeaderText) -> Vec<u8> {
     let mut out = Vec::with_capacity(512);
-    let mut line = |bytes: &[u8]| {
-        out.extend_from_slice(bytes);
+    for line in [head.method.as_str(), path, &canonical_query(head)] {
+        out.extend_from_slice(line.as_bytes());
         out.push(b'\n');
-    };
-    line(head.method.as_str().as_bytes());
-    match path {
-        PathText::Encoded => line(canonical_path(head).as_bytes()),
-        PathText::Raw => line(head.target.raw_path().as_bytes()),
     }
-    line(canonical_query(head).as_bytes());
     let mut names: Vec<&str> = signed.signed_headers.iter().map(String::as_str).collect();
     names.sort_unstable();
     for name in &names {
-        line(&canonical_header(name, &signed.values(head, name), text));
+        write_header(&mut out, name, &signed.values(head, name), text);
     }
-    line(b"");
-    line(names.join(";").as_bytes());
+    out.push(b'\n');
+    out.extend_from_slice(names.join(";").as_bytes());
+    out.push(b'\n');
     out.extend_from_slice(payload_text(signed.payload).as_bytes());
     out
 }
@@ -134,10 +118,10 @@ impl SignedRequest {
     }
 }
 
-/// Formats a header as `name:value`. Values are trimmed, runs of spaces are collapsed to one, and
+/// Appends the line `name:value`. Values are trimmed, runs of spaces are collapsed to one, and
 /// multiple values are separated by commas.
-fn canonical_header(name: &str, values: &[&[u8]], text: HeaderText) -> Vec<u8> {
-    let mut out = name.as_bytes().to_vec();
+fn write_header(out: &mut Vec<u8>, name: &str, values: &[&[u8]], text: HeaderText) {
+    out.extend_from_slice(name.as_bytes());
     out.push(b':');
     for (index, value) in values.iter().enumerate() {
         if index > 0 {
@@ -159,12 +143,12 @@ fn canonical_header(name: &str, values: &[&[u8]], text: HeaderText) -> Vec<u8> {
             out.extend_from_slice(word);
         }
     }
-    out
+    out.push(b'\n');
 }
 
 fn payload_text(payload: PayloadMode) -> Cow<'static, str> {
     match payload {
-        PayloadMode::Hash(hash) => Cow::Owned(hex::encode(hash)),
+        PayloadMode::Hash(hash) => Cow::Owned(hash_to_hex(&hash)),
         PayloadMode::Unsigned => Cow::Borrowed("UNSIGNED-PAYLOAD"),
         PayloadMode::StreamingSigned { trailer: false } => {
             Cow::Borrowed("STREAMING-AWS4-HMAC-SHA256-PAYLOAD")

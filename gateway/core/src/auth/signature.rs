@@ -119,5 +119,12 @@ pub(crate) fn hmac_sha256(key: &[u8], text: &[u8]) -> Zeroizing<[u8; 32]> {
 }
 
 pub(crate) fn sha256_hex(bytes: &[u8]) -> String {
-    hex::encode(digest(&SHA256, bytes))
+    hash_to_hex(digest(&SHA256, bytes).as_ref())
+}
+
+/// Formats a hash. Unlike `hex::encode`, this does not append the digits one by one.
+pub(super) fn hash_to_hex(hash: &[u8]) -> String {
+    let mut text = vec![0; hash.len() * 2];
+    hex::encode_to_slice(hash, &mut text).expect("there are two digits for each byte");
+    String::from_utf8(text).expect("digits are ASCII")
 }

@@ -225,7 +225,7 @@ impl RequestHead {
     }
 
     pub fn has_header(&self, name: &str) -> bool {
-        self.headers.contains_key(name)
+        find_name(&self.headers, name).is_some()
     }
 
     /// Returns the `Content-Length`. Hyper has already checked that it matches the framing of the
@@ -267,8 +267,18 @@ fn tagged_bucket(control: &str) -> Result<Option<BucketAddress>, S3Error> {
         .transpose()
 }
 
+/// Finds a header by comparing names. An operation asks for dozens of headers that are absent, and
+/// a request has only a few, so this is cheaper than validating and hashing each name.
+fn find_name<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h HeaderName> {
+    headers.keys().find(|sent| {
+        let sent = sent.as_str();
+        sent.len() == name.len() && sent.eq_ignore_ascii_case(name)
+    })
+}
+
 /// Returns the value of a header that contains a list, which may be split across several headers.
 pub fn list_header<'h>(headers: &'h HeaderMap, name: &str) -> Option<Cow<'h, str>> {
+    let name = find_name(headers, name)?;
     let mut values = headers.get_all(name).iter().map(|value| from_latin1(value.as_bytes()));
     let first = values.next()?;
     Some(values.fold(first, |joined, value| Cow::Owned(format!("{joined},{value}"))))
@@ -279,7 +289,8 @@ pub fn single_header<'h>(
     headers: &'h HeaderMap,
     name: &str,
 ) -> Result<Option<Cow<'h, str>>, S3Error> {
-    let mut values = headers.get_all(name).iter();
+    let Some(found) = find_name(headers, name) else { return Ok(None) };
+    let mut values = headers.get_all(found).iter();
     let Some(value) = values.next() else { return Ok(None) };
     if values.next().is_some() {
         return Err(S3Error::invalid_request(format!("The header {name} must not be repeated.")));
@@ -295,7 +306,8 @@ fn hide_keys(headers: &mut HeaderMap) {
         "x-amz-copy-source-server-side-encryption-customer-key",
     ];
     for name in KEYS {
-        if let header::Entry::Occupied(mut values) = headers.entry(name) {
+        if find_name(headers, name).is_some()
+&& let header::Entry::Occupied(mut values) = headers.entry(name) {
             values.iter_mut().for_each(|value| value.set_sensitive(true));
         }
     }

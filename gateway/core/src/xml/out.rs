@@ -116,7 +116,11 @@ const MAX_ESCAPE: usize = 8;
 /// Escapes text. Control characters become character references, as in S3. A key may contain
 /// them, and unescaped ones would make the document ill-formed.
 fn escape_into(out: &mut String, text: &str) {
-    for character in text.chars() {
+    // Most text needs no escaping, so copy its plain prefix in one piece.
+    let is_plain = |byte: &u8| matches!(byte, b' ' | b'!' | b'#'..=b'%' | b'\''..=b';' | b'=' | b'?'..=b'~');
+    let (plain, rest) = text.split_at(text.bytes().take_while(is_plain).count());
+    out.push_str(plain);
+    for character in rest.chars() {
         match character {
             '<' => out.push_str("&lt;"),
             '>' => out.push_str("&gt;"),
@@ -149,7 +153,8 @@ mod tests {
         let document = XmlOut::with_root("R", |r| r.value("N", 7));
         assert_eq!(
             document,
-            "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<R xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"><N>7</N></R>"
+            "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n\
+             <R xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"><N>7</N></R>"
         );
     }
 }
