@@ -111,7 +111,7 @@ impl Meter<'_> {
         };
         let syncs = match self.strace {
             Some(strace) => Some(strace.detach().await?),
-            None => grown(&|name| SYNC_COUNTERS.contains(&base(name))),
+            None => grown(&|name| SYNC_COUNTERS.contains(&name)),
         };
         Ok(Cost {
             cpu_seconds: cpu_after.zip(self.cpu_before).map(|(after, before)| after - before),
