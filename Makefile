@@ -4,8 +4,8 @@ SHELL := /bin/bash
 .DEFAULT_GOAL := help
 .PHONY: help run console test test-console test-long test-hadoop libraries verify fix cluster \
 	cluster-stop bench s3-tests fuzz sim sim-mutants drill-kill drill-power-cut drill-failover \
-	drill-leader drill-catchup venv release image image-minio test-image test-chart \
-	packages test-packages docs
+	drill-leader drill-outages drill-catchup venv release image image-minio test-image test-chart \
+	test-applications packages test-packages docs bench-hadoop
 
 PYTHON ?= python3
 # Data directories of `make run` and `make cluster`.
@@ -26,6 +26,8 @@ IMAGE ?= trioxide
 IMAGE_TOOL ?= podman
 # Additional arguments for pytest in `make test-image`.
 IMAGE_ARGS ?=
+# Directory with checkouts of the applications for `make test-applications`.
+APPLICATIONS ?=
 # Additional arguments for pytest in `make test-console`.
 CONSOLE_ARGS ?=
 # Seeds of `make sim` and `make sim-mutants`. The last one is not included.
@@ -38,6 +40,9 @@ TARGET := $(abspath $(or $(CARGO_TARGET_DIR),target))
 DEV := $(TARGET)/debug/trioxide
 RELEASE := $(TARGET)/release/trioxide
 VENV := .venv/bin/python
+
+# Reports that a target lacks a program. With REQUIRE_TOOLS, which CI sets, the target fails.
+skip = echo 'make $@: SKIPPED, because $(1)'; test -z '$(REQUIRE_TOOLS)'
 
 help:
 	@echo 'Run Trioxide:'
@@ -53,7 +58,7 @@ help:
 	@echo 'Check your changes:'
 	@echo '  make verify        check formatting, lints and package dependencies; changes no files'
 	@echo '  make fix           format the code and apply the fixes that clippy suggests'
-	@echo '  make test          run the Rust tests, then the tests with real S3 clients'
+	@echo '  make test          run the Rust tests, then the tests with real S3 clients and a browser'
 	@echo '  make test-long     run all tests with S3 clients, and the long ones with Hadoop'
 	@echo '  make test-hadoop   run the tests with Hadoop, Spark and the Ozone shell (needs Java and Maven)'
 	@echo '  make test-console  test the web console in Chromium; takes screenshots of all pages'
@@ -65,12 +70,16 @@ help:
 	@echo '  make libraries     test pyarrow, pandas and s3fs'
 	@echo '  make s3-tests S3_TESTS=DIR'
 	@echo '                     run ceph/s3-tests from your checkout and print a table by area'
+	@echo '  make test-applications APPLICATIONS=DIR'
+	@echo '                     run the compose files of ten applications that bundled MinIO'
 	@echo '  make sim           simulate clusters with faults from 200 seeds, see docs/simulation.md'
 	@echo '  make sim-mutants   plant bugs in the simulation and check that it finds them'
 	@echo '  make drill-kill | drill-power-cut | drill-failover | drill-leader | drill-catchup'
 	@echo '                     kill processes under load and check that no acknowledged write is lost'
+	@echo '  make drill-outages measure how long writes stop after a partition and on a full disk'
 	@echo '  make fuzz          fuzz the parsers for untrusted input (needs cargo-fuzz and nightly Rust)'
 	@echo '  make bench         measure throughput, latency, CPU, syncs and memory over HTTP'
+	@echo '  make bench-hadoop  compare hdfs dfs with the AWS CLI; move and delete 1,000,000 files'
 
 console:
 	@server/console/scripts/build.sh
@@ -125,6 +134,10 @@ bench:
 	cargo build --release --locked -p server -p bench
 	$(TARGET)/release/trioxide-bench --server $(RELEASE)
 
+bench-hadoop: venv
+	cargo build --release --locked -p server
+	SUITE_BIN=$(RELEASE) $(VENV) -m pytest s3-tests/hadoop -m speed -s $(HADOOP_ARGS)
+
 venv:
 	@$(PYTHON) s3-tests/make_venv.py .venv s3-tests/requirements.txt
 
@@ -133,21 +146,25 @@ venv:
 test: venv console
 	cargo build --locked --workspace --bins --tests
 	cargo test --locked --workspace --lib --bins --tests
+	cargo test --locked --workspace --doc
 	SUITE_BIN=$(DEV) $(VENV) -m pytest s3-tests/suite -n $(WORKERS) -m 'not long' $(SUITE_ARGS)
+	@$(MAKE) --no-print-directory test-console
 	@echo
 	@echo 'make test: passed. This includes the Rust tests and the tests with S3 clients.'
 
 test-long: venv
 	cargo build --locked --workspace --bins --tests
 	SUITE_BIN=$(DEV) SUITE_KILLS=20 $(VENV) -m pytest s3-tests/suite -n $(WORKERS) $(SUITE_ARGS)
-	$(MAKE) test-hadoop HADOOP_ARGS='-m long'
+	$(MAKE) test-hadoop HADOOP_ARGS='-m "long and not speed"'
+	$(MAKE) drill-leader
+	$(MAKE) drill-outages
 	@echo
 	@echo 'make test-long: passed.'
 
 # The first run downloads the clients from Maven Central and PySpark from PyPI, 750 MB in all.
 test-hadoop: venv
 	@if ! { command -v javac && command -v mvn; } > /dev/null; then \
-		echo 'make test-hadoop: SKIPPED, because Java or Maven is missing (Debian: apt install default-jdk-headless maven)'; \
+		$(call skip,Java or Maven is missing (Debian: apt install default-jdk-headless maven)); \
 	else \
 		cargo build --locked --workspace --bins --tests; \
 		SUITE_BIN=$(DEV) $(VENV) -m pytest s3-tests/hadoop -m 'not long' $(HADOOP_ARGS); \
@@ -155,9 +172,9 @@ test-hadoop: venv
 	fi
 
 # The screenshots are in target/console, or in the folder SCREENSHOTS.
-test-console:
+test-console: console
 	@if ! command -v chromium > /dev/null; then \
-		echo 'make test-console: SKIPPED, because chromium is missing (Debian: apt install chromium)'; \
+		$(call skip,chromium is missing (Debian: apt install chromium)); \
 	else \
 		cargo build --locked --workspace --bins --tests; \
 		$(PYTHON) s3-tests/make_venv.py .venv-console s3-tests/console/requirements.txt; \
@@ -167,12 +184,19 @@ test-console:
 
 test-image: venv
 	@if ! command -v podman > /dev/null; then \
-		echo 'make test-image: SKIPPED, because podman is missing (Debian: apt install podman runc)'; \
+		$(call skip,podman is missing (Debian: apt install podman runc)); \
 	else \
 		cargo build --release --locked -p server; \
 		SUITE_BIN=$(RELEASE) $(VENV) -m pytest s3-tests/image $(IMAGE_ARGS); \
 		echo 'make test-image: passed.'; \
 	fi
+
+test-applications: release
+	@test -n '$(APPLICATIONS)' || { echo 'APPLICATIONS is not set; see s3-tests/README.md' >&2; exit 2; }
+	@$(PYTHON) s3-tests/make_venv.py .venv-applications s3-tests/requirements.txt \
+		s3-tests/image/applications/requirements.txt
+	SUITE_BIN=$(RELEASE) APPLICATIONS=$(APPLICATIONS) \
+		.venv-applications/bin/python -m pytest s3-tests/image/applications $(IMAGE_ARGS)
 
 test-packages: venv packages
 	SUITE_BIN=$(RELEASE) PACKAGES=$(TARGET)/packages $(VENV) -m pytest s3-tests/packages
@@ -180,7 +204,7 @@ test-packages: venv packages
 
 test-chart:
 	@if ! command -v helm > /dev/null; then \
-		echo 'make test-chart: SKIPPED, because helm is missing (see https://helm.sh/docs/intro/install)'; \
+		$(call skip,helm is missing (see https://helm.sh/docs/intro/install)); \
 	else \
 		$(PYTHON) s3-tests/make_venv.py .venv-chart s3-tests/chart/requirements.txt; \
 		.venv-chart/bin/python -m pytest s3-tests/chart; \
@@ -190,13 +214,15 @@ libraries: release
 	@$(PYTHON) s3-tests/make_venv.py .venv-libraries s3-tests/libraries/requirements.txt
 	SUITE_BIN=$(RELEASE) .venv-libraries/bin/python -m pytest s3-tests/libraries
 
-verify:
+verify: venv
+	$(VENV) -m ruff format --check
 	cargo fmt --all --check
 	cargo clippy --locked --workspace --all-targets -- -D warnings
 	cargo test --locked -p tidy
 	@echo 'make verify: passed.'
 
-fix:
+fix: venv
+	$(VENV) -m ruff format
 	cargo clippy --locked --workspace --all-targets --fix --allow-dirty --allow-staged
 	cargo fmt --all
 
@@ -234,6 +260,9 @@ drill-failover: venv release
 
 drill-leader: venv release
 	cd s3-tests && ../$(VENV) -m drills.leader --bin $(RELEASE) $(DRILL_ARGS)
+
+drill-outages: venv release
+	cd s3-tests && ../$(VENV) -m drills.outages --bin $(RELEASE) $(DRILL_ARGS)
 
 drill-catchup: venv release
 	cd s3-tests && ../$(VENV) -m drills.catchup --bin $(RELEASE) $(DRILL_ARGS)

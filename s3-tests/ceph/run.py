@@ -24,7 +24,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 sys.path[:0] = [str(HERE), str(HERE.parent)]
 from expectations import Expectations, Tally  # noqa: E402
-from users import server_config, suite_config  # noqa: E402
+from users import identities_config, server_config, suite_config  # noqa: E402
 
 FILES = ["s3tests/functional/test_s3.py", "s3tests/functional/test_headers.py"]
 # Tests of identities. They run one after another, because each deletes everything in its account.
@@ -40,6 +40,7 @@ def main():
     parser.add_argument("--endpoint", help="test this running server, which must have the users of `--print-server-config`; default: start one")
     parser.add_argument("--print-server-config", action="store_true", help="print the configuration for such a server and exit")
     parser.add_argument("--server-config", default="", help="additional TOML for the server that is started")
+    parser.add_argument("--default-settings", action="store_true", help="configure only users and KMS keys, so that more cases fail")
     parser.add_argument("--only", action="append", help="cases to run: a name, a pattern such as 'test_bucket_list_*', or an area; can be repeated")
     parser.add_argument("--identities", action="store_true", help="run test_iam.py and test_sts.py instead")
     parser.add_argument("--workers", type=int, default=4)
@@ -80,7 +81,11 @@ def start_server(options):
     from harness.server import Server
     folder = options.work / "server"
     shutil.rmtree(folder, ignore_errors=True)
-    server = Server(folder, config=server_config(options.server_config, options.lc_day, options.storage_classes), users=(), executable=options.bin.absolute())
+    if options.default_settings:
+        config, env = identities_config(), {"TRIOXIDE_GATEWAY_SSE_C_OVER_HTTP": "false"}
+    else:
+        config, env = server_config(options.server_config, options.lc_day, options.storage_classes), {}
+    server = Server(folder, config=config, env=env, users=(), executable=options.bin.absolute())
     return server.start().wait_ready()
 
 

@@ -60,13 +60,18 @@ def server_config(more="", lc_day=None, storage_classes=()):
         more = with_setting(more, "om", "move_small_objects = true")
     for name in storage_classes:
         more = with_setting(more, "storage_classes", f'{name} = "default"')
+    return more + "\n" + identities_config()
+
+
+def identities_config():
+    """Returns the part of the configuration that declares the suite's users and KMS keys."""
     lines = ["[kms]", f"keys = {json.dumps(KMS_KEYS)}", ""]
     for user in SECTIONS.values():
         # The suite's IAM user must be an administrator, because it sets policies on the other
         # users.
         user = user | ({"admin": True} if user is IAM else {}) | ({"volume": VOLUME} if user is TENANT else {})
         lines += ["[[user]]"] + [f"{'id' if key == 'user_id' else key} = {json.dumps(value)}" for key, value in user.items()] + [""]
-    return more + "\n" + "\n".join(lines)
+    return "\n".join(lines)
 
 
 def with_setting(config, section, setting):

@@ -3,6 +3,8 @@ is lost, and `status` reports it."""
 
 import json
 import os
+import re
+import time
 
 import pytest
 from botocore.exceptions import BotoCoreError, ClientError
@@ -11,7 +13,7 @@ from cluster import Cluster
 from conftest import keys_of
 from harness.clients import boto
 from harness.faults import Faults
-from harness.server import ALICE, binary, wait_until
+from harness.server import ALICE, binary, http_get, wait_until
 from support import body_of
 
 # With this size, containers fill up and are closed after a few objects.
@@ -102,6 +104,24 @@ def test_temporary_read_errors_lose_no_data(new_server, tmp_path):
     server.stop()
     server.start().wait_ready()
     assert readable(s3, 12) == list(range(12))
+
+
+def test_the_scrubber_reads_no_faster_than_its_rate(new_server):
+    """Without the limit, the scrubber would read all 10 MB in every second."""
+    rate = 1 << 20
+    server = new_server(config='[datanode]\nscrub_rate = "1MiB"\nscrub_round = "1s"\n')
+    server.start().wait_ready()
+    put_all(boto(server.endpoint, keys_of(ALICE), retries=8), 12)
+
+    def scrubbed():
+        _, metrics = http_get(server.admin + "/metrics", timeout=30)
+        found = re.search(rb"^datanode_\w*scrubbed\w* (\d+)", metrics, re.MULTILINE)
+        return int(found[1]) if found else 0
+
+    began, before = time.monotonic(), scrubbed()
+    wait_until(lambda: scrubbed() - before >= 3 * rate, 60, "the scrubber reads blocks")
+    # One pass may end right after the start, and each pass reads its last chunk completely.
+    assert scrubbed() - before <= 1.5 * rate * (time.monotonic() - began + 1)
 
 
 @pytest.mark.cluster
