@@ -10,9 +10,9 @@ import pytest
 
 from harness.clients import boto
 from harness.server import ALICE, ROOT, ROOT_KEYS, Server, free_port
+from harness.tools import is_missing
 
-CHROMIUM = shutil.which("chromium")
-if CHROMIUM is None:
+if is_missing("chromium"):
     pytest.exit("The tests of the web console are SKIPPED, because chromium is missing (Debian: apt install chromium)", returncode=0)
 
 from playwright.sync_api import expect, sync_playwright  # noqa: E402
@@ -78,7 +78,7 @@ def browser():
     # Chromium refuses to run its sandbox as root, which is the user in most containers.
     options = ["--no-sandbox"] if os.geteuid() == 0 else []
     with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=CHROMIUM, args=options)
+        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=options)
         yield browser
         browser.close()
 

@@ -78,8 +78,8 @@ export function totals(samples: Sample[], at: number): Totals {
     requests: sum(samples, 'gateway_requests_total'),
     failed: sum(samples, 'gateway_requests_total', isError),
     seconds: sum(samples, 'gateway_request_seconds_sum'),
-    read: sum(samples, 'gateway_bytes_read_total'),
-    written: sum(samples, 'gateway_bytes_written_total'),
+    read: sum(samples, 'gateway_read_bytes_total'),
+    written: sum(samples, 'gateway_written_bytes_total'),
   };
 }
 

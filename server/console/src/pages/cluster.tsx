@@ -119,10 +119,10 @@ function Numbers({
       )}
       {scm && (
         <>
-          <Figure label="Datanodes" value={number(scm.datanodes.healthy)}>
+          <Figure label="Healthy datanodes" value={`${scm.datanodes.healthy} of ${datanodes}`}>
             {scm.datanodes.stale + scm.datanodes.dead === 0
-              ? 'All of them respond.'
-              : `${scm.datanodes.stale} do not respond, ${scm.datanodes.dead} are dead.`}
+              ? 'Every datanode responds.'
+              : `${scm.datanodes.stale} not responding, ${scm.datanodes.dead} dead.`}
           </Figure>
           <Redundancy scm={scm} isSingle={datanodes === 1} />
         </>
@@ -135,15 +135,16 @@ function Redundancy({ scm, isSingle }: { scm: NonNullable<Status['scm']>; isSing
   const repairs = scm.under_replicated;
   const lost = scm.missing + scm.lost_blocks;
   const complete = isSingle ? 'One copy' : 'Complete';
-  const value = lost > 0 ? 'Data missing' : repairs > 0 ? 'Repairing' : complete;
+  const value = lost > 0 ? 'Data missing' : repairs > 0 ? 'Reduced' : complete;
   const details = isSingle
     ? 'A single server keeps one copy of each object.'
     : `${plural(scm.containers, 'container')}, fully replicated.`;
   return (
     <Figure label="Redundancy" value={value}>
-      {repairs > 0
-        ? `${plural(repairs, 'container')} of ${number(scm.containers)} need more copies.`
-        : details}
+      {lost + repairs === 0 && details}
+      {scm.missing > 0 && `${plural(scm.missing, 'container')} without a reachable copy. `}
+      {scm.lost_blocks > 0 && `${plural(scm.lost_blocks, 'block')} without an intact copy. `}
+      {repairs > 0 && `${plural(repairs, 'container')} with too few copies.`}
       {scm.damaged_blocks > 0 && ` ${plural(scm.damaged_blocks, 'damaged block')}.`}
       {scm.blocks_to_delete > 0 &&
         ` ${plural(scm.blocks_to_delete, 'block')} waiting for deletion.`}
@@ -181,7 +182,7 @@ function Datanodes({ datanodes }: { datanodes: Datanode[] }) {
               <Table.Td miw={130}>
                 <Space disk={disk} />
               </Table.Td>
-              <Table.Td className="wide-only">{stateOf(disk)}</Table.Td>
+              <Table.Td className="wide-only">{stateOf(node, disk)}</Table.Td>
             </Table.Tr>
           ))}
         </Table.Tbody>
@@ -210,7 +211,8 @@ function Space({ disk }: { disk: Disk }) {
   );
 }
 
-function stateOf({ failed, read_errors }: Disk): string {
+function stateOf(node: Datanode, { failed, read_errors }: Disk): string {
+  if (node.state !== 'healthy') return 'Unreachable';
   if (failed) return `Out of service: ${failed}`;
   return read_errors > 0 ? plural(read_errors, 'read error') : 'OK';
 }

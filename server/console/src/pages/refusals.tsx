@@ -258,7 +258,7 @@ function Signature({ canonical }: { canonical: string }) {
           <Table.Tbody>
             {arrived.map(({ name, value }) => (
               <Table.Tr key={name} className={differing.has(name) ? 'differs' : undefined}>
-                <Table.Th w={150} fw={500} c="dimmed" className="file-name">
+                <Table.Th w={{ base: 110, sm: 250 }} fw={500} c="dimmed" className="file-name">
                   {name}
                 </Table.Th>
                 <Table.Td className="mono">{value || '(empty)'}</Table.Td>

@@ -243,14 +243,14 @@ function UploadButton({ onFiles }: { onFiles: (files: Named[]) => void }) {
     <Group gap={1} wrap="nowrap">
       <FileButton multiple onChange={(files) => onFiles(files.map(named))}>
         {(props) => (
-          <Button {...props} leftSection={<Icon name="upload" size={16} />} bdrs="md 0 0 md">
+          <Button {...props} leftSection={<Icon name="upload" size={16} />} className="split-start">
             Upload
           </Button>
         )}
       </FileButton>
       <Menu position="bottom-end">
         <Menu.Target>
-          <Button px={8} aria-label="More ways to upload" bdrs="0 md md 0">
+          <Button px={8} aria-label="More ways to upload" className="split-end">
             <Icon name="menu" size={16} />
           </Button>
         </Menu.Target>

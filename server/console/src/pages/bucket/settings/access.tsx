@@ -86,7 +86,7 @@ export function Access({ bucket }: { bucket: string }) {
     <>
       <Section
         title="Policy"
-        description="The owner's account always has access. A policy allows or denies it to others."
+        description="Gives others access to this bucket, or denies requests, including your own."
       >
         <Await of={policy}>
           {(found) => (

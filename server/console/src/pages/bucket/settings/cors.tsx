@@ -69,7 +69,7 @@ export function Cors({ bucket }: { bucket: string }) {
         {(found) => (
           <RuleList
             rules={found}
-            empty="No rules. Scripts on other web pages cannot use this bucket."
+            empty="No rules. Only origins in the server's setting gateway.cors_origins are allowed."
             save={save}
             create={(): CorsRule => ({
               id: '',

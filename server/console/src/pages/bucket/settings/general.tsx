@@ -54,7 +54,7 @@ function Versioning({ bucket }: { bucket: string }) {
         {({ isOn, isLocked }) => (
           <Switch
             label="Keep old versions"
-            description={isLocked ? 'Object lock requires versioning.' : undefined}
+            description={isLocked ? 'Always on, because the bucket has object lock.' : undefined}
             checked={isOn}
             disabled={isRunning || isLocked}
             onChange={(event) => set(event.currentTarget.checked)}
@@ -78,7 +78,7 @@ function Encryption({ bucket }: { bucket: string }) {
     const encryption = await s3.xmlDocument(bucket, 'encryption');
     return {
       algorithm: encryption ? text(encryption, 'SSEAlgorithm') : '',
-      key: encryption ? text(encryption, 'KMSMasterKeyID') : '',
+      keyName: encryption ? text(encryption, 'KMSMasterKeyID') : '',
       bucketKey: encryption ? text(encryption, 'BucketKeyEnabled') : 'false',
     };
   }, [s3, bucket]);
@@ -95,14 +95,14 @@ function Encryption({ bucket }: { bucket: string }) {
 function EncryptionForm(state: {
   bucket: string;
   algorithm: string;
-  key: string;
+  keyName: string;
   /** The form does not show this setting, but keeps it when saving. */
   bucketKey: string;
 }) {
   const { s3 } = useSession();
   const { bucket, bucketKey } = state;
   const [algorithm, setAlgorithm] = useState(state.algorithm);
-  const [key, setKey] = useState(state.key);
+  const [key, setKey] = useState(state.keyName);
   const { isRunning, error, run } = useAction();
   const save = () =>
     run(async () => {

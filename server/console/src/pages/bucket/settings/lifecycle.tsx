@@ -95,7 +95,7 @@ export function Lifecycle({ bucket }: { bucket: string }) {
   return (
     <Section
       title="Lifecycle"
-      description="Deletes objects after a number of days. Rules run once a day."
+      description="Deletes objects, old versions or unfinished uploads after a number of days."
     >
       <Await of={rules}>
         {(found) => (
