@@ -46,6 +46,11 @@ impl TokenVerifier {
         !self.keys.read().keys.is_empty()
     }
 
+    /// Returns the kind of access that a token is for, or `None` if the token is not valid.
+    pub(crate) fn access_of(&self, sealed: &Bytes) -> Option<Access> {
+        self.keys.read().open(sealed, self.clock.now()).ok().map(|token| token.access)
+    }
+
     /// Verifies a token, and returns it if it allows `access` to `length` bytes of `target`.
     pub(crate) fn check(
         &self,

@@ -105,7 +105,7 @@ struct CachedKey {
 }
 
 /// Signer of a request that uses Signature Version 2, as verified by the OM.
-struct FoundV2 {
+struct V2Signer {
     by: Requester,
     user: DisplayUser,
     home: Option<VolumeName>,
@@ -179,7 +179,18 @@ impl Authenticator {
 
     /// Delays the response to a wrong signature if there have been many from this address.
     pub async fn delay_refusal(&self, from: Option<IpAddr>, error: &S3Error) {
-        self.wrong.delay(from, error, self.clock.now()).await;
+        self.wrong.delay(from, error).await;
+    }
+
+    /// Waits until the client may learn the result of a signature check, which limits the rate of
+    /// guesses. `error` is `None` for a correct signature.
+    pub(crate) async fn take_turn(
+        &self,
+        from: Option<IpAddr>,
+        access_key: &str,
+        error: Option<&S3Error>,
+    ) {
+        self.wrong.take_turn(from, access_key, error, self.clock.steady()).await;
     }
 
     /// Returns the signer of a request to a listener other than the S3 listener. Accepts only
@@ -191,13 +202,14 @@ impl Authenticator {
         method: &Method,
         uri: &Uri,
         headers: &HeaderMap,
+        from: Option<IpAddr>,
         request: RequestId,
     ) -> Result<Signer, S3Error> {
         let head = RequestHead::without_address(method.clone(), uri, headers.clone())?;
         let parsed = auth::parse(&head, AcceptedSignatures::V4)?;
         let by_url =
             matches!(&parsed, AuthRequest::Signed(signed) if signed.source != AuthSource::Header);
-        let found = self.check_signature(&head, parsed, request).await?;
+        let found = self.check_in_turn(&head, parsed, from, request).await?;
         // Reject presigned URLs. They get forwarded, logged and stored, so the client that sends
         // one is not necessarily the signer.
         match (found.by, found.user) {
@@ -213,6 +225,7 @@ impl Authenticator {
     pub(crate) async fn authenticate_iam(
         &self,
         head: &RequestHead,
+        from: Option<IpAddr>,
         request: RequestId,
     ) -> Result<(Authentication, Option<Service>), S3Error> {
         let parsed = auth::parse(head, AcceptedSignatures::Iam)?;
@@ -223,15 +236,31 @@ impl Authenticator {
             AuthRequest::Signed(signed) => Service::parse(&signed.scope.service),
             AuthRequest::Anonymous(_) | AuthRequest::SignedV2(_) => None,
         };
-        Ok((self.check_signature(head, parsed, request).await?, service))
+        Ok((self.check_in_turn(head, parsed, from, request).await?, service))
     }
 
     pub(crate) async fn authenticate(
         &self,
         head: &RequestHead,
+        from: Option<IpAddr>,
         request: RequestId,
     ) -> Result<Authentication, S3Error> {
-        self.check_signature(head, auth::parse(head, self.accepted)?, request).await
+        self.check_in_turn(head, auth::parse(head, self.accepted)?, from, request).await
+    }
+
+    async fn check_in_turn(
+        &self,
+        head: &RequestHead,
+        parsed: AuthRequest,
+        from: Option<IpAddr>,
+        request: RequestId,
+    ) -> Result<Authentication, S3Error> {
+        let access_key = access_key_of(&parsed);
+        let checked = self.check_signature(head, parsed, request).await;
+        if let Some(access_key) = access_key {
+            self.take_turn(from, &access_key, checked.as_ref().err()).await;
+        }
+        checked
     }
 
     async fn check_signature(
@@ -357,7 +386,7 @@ impl Authenticator {
         let signature = signed.signature.ok_or_else(mismatch)?;
         let token = signed.session_token.as_deref();
         let signer = self.signer_v2(&signed.access_key, texts, &signature, token, request).await?;
-        let FoundV2 { by, user, home } = signer.ok_or_else(mismatch)?;
+        let V2Signer { by, user, home } = signer.ok_or_else(mismatch)?;
         Ok(Authentication { by, user: Some(user), payload: signed.payload, verified: None, home })
     }
 
@@ -370,7 +399,7 @@ impl Authenticator {
         signature: &auth::SignatureV2,
         token: Option<&str>,
         request: RequestId,
-    ) -> Result<Option<FoundV2>, S3Error> {
+    ) -> Result<Option<V2Signer>, S3Error> {
         let cx = CallContext::local(request, self.om_timeout);
         let access_key = AccessKeyId(access_key.to_owned());
         let texts = texts.into_iter().map(Into::into).collect();
@@ -379,7 +408,7 @@ impl Authenticator {
         match self.om.verify_v2(cx, asked).await {
             Ok(SignerV2 { secret_version, user, token: expected, volume: home }) => {
                 check_token(expected.as_ref(), token)?;
-                Ok(Some(FoundV2 { by: Requester::signed(access_key, secret_version), user, home }))
+                Ok(Some(V2Signer { by: Requester::signed(access_key, secret_version), user, home }))
             }
             Err(CallError::Rejected(SignatureV2Rejected::Mismatch)) => Ok(None),
             Err(CallError::Rejected(SignatureV2Rejected::NoSuchAccessKey)) => {
@@ -392,11 +421,7 @@ impl Authenticator {
     /// Returns the access key that a request claims. `None` means that the request is unsigned, or
     /// that its access key cannot be read.
     pub(crate) fn claimed_key(&self, head: &RequestHead) -> Option<String> {
-        match auth::parse(head, self.accepted).ok()? {
-            AuthRequest::Signed(signed) => Some(signed.access_key),
-            AuthRequest::SignedV2(signed) => Some(signed.access_key),
-            AuthRequest::Anonymous(_) => None,
-        }
+        access_key_of(&auth::parse(head, self.accepted).ok()?)
     }
 
     /// Like [`Self::claimed_key`], but for a form upload.
@@ -469,9 +494,13 @@ impl Authenticator {
     pub(crate) async fn authenticate_form(
         &self,
         form: &Form,
+        from: Option<IpAddr>,
         request: RequestId,
     ) -> Result<Authentication, S3Error> {
         let authorized = self.check_form_signature(form, request).await;
+        if let Some(access_key) = self.claimed_key_of_form(form) {
+            self.take_turn(from, &access_key, authorized.as_ref().err()).await;
+        }
         authorized.inspect_err(|error| self.note_mismatch(error, STRING_TO_SIGN, request))
     }
 
@@ -502,7 +531,7 @@ impl Authenticator {
                 let token = signed.session_token.as_deref();
                 let signer =
                     self.signer_v2(&signed.access_key, texts, &signature, token, request).await?;
-                let FoundV2 { by, user, home } = signer.ok_or_else(|| signed.mismatch())?;
+                let V2Signer { by, user, home } = signer.ok_or_else(|| signed.mismatch())?;
                 (by, Some(user), home)
             }
         };
@@ -589,4 +618,12 @@ fn base_of(request: RequestId) -> RequestId {
 
 fn no_such_access_key(access_key: &str) -> S3Error {
     S3Error::new(S3ErrorCode::InvalidAccessKeyId).field("AWSAccessKeyId", access_key)
+}
+
+fn access_key_of(request: &AuthRequest) -> Option<String> {
+    match request {
+        AuthRequest::Signed(signed) => Some(signed.access_key.clone()),
+        AuthRequest::SignedV2(signed) => Some(signed.access_key.clone()),
+        AuthRequest::Anonymous(_) => None,
+    }
 }

@@ -162,7 +162,8 @@ impl IamEndpoint {
                 request.headers.insert("x-amz-content-sha256", value);
             }
         }
-        let authenticated = self.authenticator.authenticate_iam(&request, ids.first_call).await;
+        let authenticated =
+            self.authenticator.authenticate_iam(&request, client.address, ids.first_call).await;
         if let Err(error) = &authenticated {
             self.authenticator.delay_refusal(client.address, error).await;
         }
@@ -181,8 +182,15 @@ impl IamEndpoint {
             return Err(Failure::Wire(S3Error::with_message(S3ErrorCode::AccessDenied, message)));
         }
         note(record, &authentication);
-        record.parameters = AuditParameters::new(&call.parameters);
+        record.parameters = match authentication.is_anonymous() {
+            true => AuditParameters::of_stranger(&call.parameters),
+            false => AuditParameters::new(&call.parameters),
+        };
         let value = self.ask(&authentication, *service, &call, ids, client, head).await?;
+        if authentication.is_anonymous() {
+            // The OM has accepted the caller's token.
+            record.parameters = AuditParameters::new(&call.parameters);
+        }
         Ok((call.action, value))
     }
 

@@ -215,6 +215,7 @@ async fn tampered_bytes_cause_an_error() {
             (500, "InternalError".into()),
             "byte {at}"
         );
+        assert_eq!(world.om.state().failed_reads, 1, "the OM is told about the failure");
     }
     // Unchanged segments can still be read.
     let (world, client) = World::with_bucket().await;

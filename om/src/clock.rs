@@ -64,10 +64,15 @@ impl OmClock {
         self.machine_clock.steady()
     }
 
+    fn observe(&self, monitor: &mut ClockMonitor, now: Reading) -> TimeRange {
+        monitor.check_dispute(now.steady, || self.machine_clock.is_disputed());
+        monitor.observe(now)
+    }
+
     fn range(&self) -> TimeRange {
         // Read the clocks under the lock, so that the monitor gets the readings in order.
         let mut monitor = self.monitor.lock();
-        monitor.observe(read(&*self.machine_clock))
+        self.observe(&mut monitor, read(&*self.machine_clock))
     }
 
     /// Returns the earliest possible current time. Data may be deleted permanently only if it is
@@ -86,7 +91,7 @@ impl OmClock {
     fn jump(&self) -> Option<ClockJump> {
         let mut monitor = self.monitor.lock();
         let now = read(&*self.machine_clock);
-        monitor.observe(now);
+        self.observe(&mut monitor, now);
         monitor.jump(now)
     }
 
@@ -113,7 +118,7 @@ impl OmClock {
     pub(crate) fn to_record(&self) -> RecordedTime {
         let mut monitor = self.monitor.lock();
         let now = read(&*self.machine_clock);
-        monitor.observe(now);
+        self.observe(&mut monitor, now);
         RecordedTime {
             time: monitor.expected(now.steady),
             steady: now.steady,
@@ -212,7 +217,8 @@ impl Reconcile for TimeRecorder {
         if is_in_doubt && !self.was_in_doubt {
             tracing::warn!(
                 ahead_ms,
-                "the clock jumped: object locks and lifecycle rules ignore the jump until the clock is trusted again"
+                "the clock jumped: object locks and lifecycle rules ignore the jump until the \
+                 clock is trusted again"
             );
         }
         let is_due =
@@ -224,5 +230,49 @@ impl Reconcile for TimeRecorder {
             self.was_in_doubt = is_in_doubt;
         }
         Ok(PassStatus { requeue: Requeue::AfterInterval, report: Report { ahead_ms } })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use runtime::ManualClock;
+
+    use super::*;
+
+    const HOUR: Millis = Millis(3_600_000);
+
+    /// Clock that another machine disagrees with for the first three hours.
+    #[derive(Debug, Default)]
+    struct Disputed(ManualClock);
+
+    impl Clock for Disputed {
+        fn now(&self) -> Timestamp {
+            self.0.now()
+        }
+
+        fn steady(&self) -> SteadyTime {
+            self.0.steady()
+        }
+
+        fn boot(&self) -> u64 {
+            self.0.boot()
+        }
+
+        fn is_disputed(&self) -> bool {
+            self.steady().0 <= 3 * HOUR.0
+        }
+    }
+
+    #[test]
+    fn a_jump_is_not_trusted_while_another_machine_disagrees() {
+        let machine = Arc::new(Disputed::default());
+        let monitor = Mutex::new(ClockMonitor::new(read(&*machine), HOUR));
+        let clock = OmClock { machine_clock: Arc::clone(&machine) as Arc<dyn Clock>, monitor };
+        machine.0.set(Timestamp(49 * HOUR.0));
+        for hours in 0..=3 {
+            assert_eq!(clock.certain(), Timestamp(hours * HOUR.0));
+            machine.0.advance(HOUR);
+        }
+        assert_eq!(clock.certain(), machine.now());
     }
 }

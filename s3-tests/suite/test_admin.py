@@ -344,6 +344,22 @@ def test_audit_lines_name_the_changed_user_and_the_key_of_a_wrong_signature(new_
     assert claims == [(None, None, ALICE.access_key)] * 4
 
 
+def test_an_unsigned_call_writes_a_short_audit_line(new_server, tmp_path):
+    audit = tmp_path / "audit.json"
+    server = new_server(config=f'[log]\naudit = "{audit}"\n').start().wait_ready()
+    padding = dict.fromkeys(("AccountId", "UserName", "RoleArn", "RoleSessionName"), "\x01" * 2000)
+    body = urlencode({"Action": "AssumeRoleWithWebIdentity", **padding}).encode()
+    headers = [
+        ("host", "127.0.0.1"),
+        ("content-type", "application/x-www-form-urlencoded"),
+        ("content-length", str(len(body))),
+    ]
+    assert exchange(server.endpoint, Request("POST", "/", headers=headers, body=body)).status == 400
+    assert server.stop() == 0
+    assert audit.stat().st_size < 1000
+    assert list(json.loads(audit.read_text())["parameters"]) == ["RoleArn", "RoleSessionName"]
+
+
 def test_a_failed_command_prints_the_reason(server):
     done = server.admin_command("om", "transfer", "--to", "2", check=False)
     assert done.returncode == 1 and "InvalidArgument (400): not a voting member" in done.stderr, done.stderr

@@ -153,6 +153,19 @@ def test_creating_a_bucket_again_with_other_settings_is_refused(s3, bobs, bucket
         bobs.create_bucket(Bucket=bucket)
 
 
+@pytest.mark.parametrize("region", ["eu-west-1", "any"])
+def test_creating_a_bucket_again_is_refused_outside_us_east_1(new_server, region):
+    server = new_server(config=f'[gateway]\nregion = "{region}"\n').start().wait_ready()
+    s3 = boto(server.endpoint, keys_of(ALICE), region="eu-west-1")
+    located = {"CreateBucketConfiguration": {"LocationConstraint": "eu-west-1"}}
+    s3.create_bucket(Bucket="located", **located)
+    with refused("BucketAlreadyOwnedByYou", 409):
+        s3.create_bucket(Bucket="located", **located)
+    if region == "any":
+        s3.create_bucket(Bucket="anywhere")
+        s3.create_bucket(Bucket="anywhere")
+
+
 def test_a_bucket_can_be_created_with_tags(s3):
     name, tags = new_name(), [{"Key": "team", "Value": "red"}]
     s3.create_bucket(Bucket=name, CreateBucketConfiguration={"Tags": tags})

@@ -28,6 +28,11 @@ pub trait Clock: Send + Sync + fmt::Debug {
     fn ahead_ms(&self) -> i64 {
         0
     }
+
+    /// Returns whether the clock of another machine disagrees with [`Self::now`].
+    fn is_disputed(&self) -> bool {
+        false
+    }
 }
 
 /// The machine's clocks.

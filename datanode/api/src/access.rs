@@ -81,7 +81,8 @@ pub struct ReadBlock {
     pub length: u64,
 }
 
-/// Requests the checksums of a committed block.
+/// Requests the checksums of a committed block. With a write token, it is enough that the block has
+/// been streamed to the datanode.
 #[derive(Debug, Clone)]
 pub struct ReadChecksums {
     pub block: BlockId,
@@ -156,7 +157,8 @@ pub enum PutRejected {
     #[n(4)]
     #[error("the checksums do not match")]
     ChecksumMismatch,
-    /// The leader does not have the streamed data. The client should resend the data.
+    /// Neither the leader nor a majority of the pipeline has the streamed data. The client should
+    /// resend it.
     #[n(5)]
     #[error("the streamed data of the block is not on this datanode")]
     NotWritten,

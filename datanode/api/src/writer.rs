@@ -390,9 +390,8 @@ impl Streaming {
     }
 
     /// Waits until a majority has confirmed the data with the expected checksums. Then waits up to
-    /// `lag_budget` for the other replicas: one of them may be the leader, which refuses the put if
-    /// it does not have the data. Calls that are still running afterwards continue, so that their
-    /// replicas do not have to fetch the data.
+    /// `lag_budget` for the other replicas. Calls that are still running afterwards continue, so
+    /// that their replicas do not have to fetch the data.
     async fn finish(self, checksums: &ChunkChecksums, majority: usize) -> Result<(), BlockFailure> {
         let expected = BlockWritten { length: self.length, checksums: checksums.clone() };
         let mut waiting: Vec<DatanodeId> =

@@ -115,13 +115,13 @@ impl Reconcile for Fetch {
     type Report = FetchReport;
 
     async fn pass(&mut self, _now: Timestamp) -> Result<PassStatus<FetchReport>, PassError> {
-        let failed = |fault: StorageFault| PassError::Failed(fault.to_string());
+        let mut unreadable = None;
         let mut pass =
             Pass { report: FetchReport::default(), budget: PER_PASS, silent: BTreeSet::new() };
         let mut containers = self.datanode.store.containers();
         containers.retain(|container| container.disk.failure().is_none() && !container.is_gone());
         for container in &containers {
-            self.retry_suspects(container, &mut pass).await.map_err(failed)?;
+            self.retry_suspects(container, &mut pass).await;
         }
         containers.retain(|container| container.row().needs_bytes());
         let is_listed = |id: &ContainerId| {
@@ -137,9 +137,13 @@ impl Reconcile for Fetch {
                 self.next = container.id;
                 break;
             }
-            self.fetch_some(&container, &mut pass).await.map_err(failed)?;
+            // A container with unreadable rows must not stop the repair of the others.
+            unreadable = self.fetch_some(&container, &mut pass).await.err().or(unreadable);
         }
         metrics::counter!("datanode_blocks_fetched").increment(pass.report.fetched);
+        if let Some(fault) = unreadable {
+            return Err(PassError::Failed(fault.to_string()));
+        }
         // If some blocks did not fit into this pass, continue with them immediately. Retry failed
         // ones after a pause.
         let requeue = if pass.budget == 0 && pass.report.fetched + pass.report.cleared > 0 {
@@ -174,17 +178,20 @@ impl Fetch {
     }
 
     /// Retries blocks that the disk could not read.
-    async fn retry_suspects(
-        &self,
-        container: &Arc<Container>,
-        pass: &mut Pass,
-    ) -> Result<(), StorageFault> {
+    async fn retry_suspects(&self, container: &Arc<Container>, pass: &mut Pass) {
         for local in container.suspects() {
             if pass.budget == 0 {
-                return Ok(());
+                return;
             }
             pass.budget -= 1;
-            let Some(row) = container.lookup(local)?.filter(|row| row.is_readable()) else {
+            let Ok(row) = container.row_to_read(local) else {
+                if container.suspect_failed(local) >= SUSPECT_TRIES {
+                    container.set_damage_mark(true).await;
+                    container.clear_suspect(local);
+                }
+                continue;
+            };
+            let Some(row) = row.filter(|row| row.is_readable()) else {
                 container.clear_suspect(local);
                 continue;
             };
@@ -192,7 +199,12 @@ impl Fetch {
                 Err(ReadFault::Unreadable(_))
                     if container.suspect_failed(local) < SUSPECT_TRIES => {}
                 Err(ReadFault::Unreadable(why)) => {
-                    warn!(container = %container.id, block = local, %why, "block is damaged: the disk cannot read it");
+                    warn!(
+                        container = %container.id,
+                        block = local,
+                        %why,
+                        "block is damaged: the disk cannot read it"
+                    );
                     container.mark_block(local, &row, BlockState::Damaged).await;
                     container.clear_suspect(local);
                 }
@@ -201,7 +213,6 @@ impl Fetch {
                 }
             }
         }
-        Ok(())
     }
 
     /// Reads a whole block from the local disk, which sets or clears its damage mark.
@@ -214,8 +225,11 @@ impl Fetch {
         let reads = Arc::clone(&self.datanode.disk_reads);
         let reading =
             Reading::new(Arc::clone(container), local, Arc::clone(row), 0, row.length, reads);
-        let mut reading =
-            reading.map_err(|error| ReadFault::Ended(error.to_string()))?.skip_cache();
+        let fault = |error| match error {
+            DiskError::Unreadable(why) => ReadFault::Unreadable(why),
+            other => ReadFault::Ended(other.to_string()),
+        };
+        let mut reading = reading.map_err(fault)?.skip_cache();
         while reading.next().await?.is_some() {}
         Ok(())
     }
@@ -381,7 +395,12 @@ impl Fetch {
                         why
                     }
                 };
-                warn!(%block, from = %replica.endpoint, %why, "cannot fetch a block from a replica");
+                warn!(
+                    %block,
+                    from = %replica.endpoint,
+                    %why,
+                    "cannot fetch a block from a replica"
+                );
             }
             if incoming.length() == before {
                 return Ok(if has_silent { Outcome::Failed } else { Outcome::Nowhere });

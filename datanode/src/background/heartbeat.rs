@@ -87,12 +87,20 @@ impl HeartbeatLoop {
         match datanode.scm.register_datanode(self.cx(), request).await {
             Ok(registered) => {
                 let Some(cluster) = ClusterId::parse(&registered.cluster_id) else {
-                    return error!(cluster = %registered.cluster_id, "cannot register: the SCM's cluster id is invalid");
+                    return error!(
+                        cluster = %registered.cluster_id,
+                        "cannot register: the SCM's cluster id is invalid"
+                    );
                 };
                 if let Some((other, id)) = known
                     && (other, id) != (cluster, registered.id)
                 {
-                    return error!(%cluster, id = %registered.id, ours = %other, "cannot register: these disks belong to another cluster or datanode");
+                    return error!(
+                        %cluster,
+                        id = %registered.id,
+                        ours = %other,
+                        "cannot register: these disks belong to another cluster or datanode"
+                    );
                 }
                 let store = Arc::clone(&datanode.store);
                 let owned =
@@ -209,7 +217,10 @@ impl HeartbeatLoop {
             }
             Err(CallError::Rejected(HeartbeatRejected::NotRegistered)) => self.id = None,
             Err(CallError::Rejected(HeartbeatRejected::Retired)) => {
-                error!(%id, "this datanode was retired; its disks must be wiped before it can join again");
+                error!(
+                    %id,
+                    "this datanode was retired; its disks must be wiped before it can join again"
+                );
             }
             // The SCM may not have received the report, so the next heartbeat repeats it.
             Err(failure) => warn!(%failure, "heartbeat failed, will retry"),
@@ -282,8 +293,8 @@ fn held(datanode: &Inner) -> BTreeMap<ContainerId, ContainerReport> {
                 used: row.used,
                 missing_blocks: (row.missing + row.unlisted_blocks()).max(u64::from(lacks_entries)),
                 is_deleted: false,
-                // If an earlier release found damage without recording the block, report one
-                // damaged block until the scrubber has checked the container.
+                // If damage could not be recorded in a block's row, report one damaged block until
+                // the scrubber has found the container intact.
                 damaged_blocks: row.damaged.max(u64::from(row.is_damaged)),
                 lost_blocks: container.lost(),
             };

@@ -29,6 +29,8 @@ pub(crate) const PAUSE: Duration = Duration::from_secs(1);
 /// Interval at which the position is stored. Scrubbing continues from there after a crash.
 const STORE_EVERY: Duration = Duration::from_secs(60);
 const PAGE: usize = 256;
+/// Number of passes that try to read the rows of a container before it counts as damaged.
+const ROW_TRIES: u32 = 10;
 /// Interval at which the container list is refreshed during a full scrub, so that it includes new
 /// containers. Each full scrub starts with a new list.
 const LIST_EVERY: Duration = Duration::from_secs(60);
@@ -67,6 +69,8 @@ pub(crate) struct Scrub {
     /// Earliest start of the next full scrub.
     rests_until: Instant,
     list: Option<ContainerList>,
+    /// Number of consecutive passes that could not read the rows at the current position.
+    failed_passes: u32,
 }
 
 /// Containers on the disk, ordered by id. The list is kept between passes, because creating it
@@ -92,7 +96,15 @@ pub(crate) struct ScrubReport {
 impl Scrub {
     pub(crate) fn new(datanode: Arc<Inner>, disk: Arc<Disk>) -> Self {
         let now = Instant::now();
-        Self { datanode, disk, position: None, stored_at: now, rests_until: now, list: None }
+        Self {
+            datanode,
+            disk,
+            position: None,
+            stored_at: now,
+            rests_until: now,
+            list: None,
+            failed_passes: 0,
+        }
     }
 
     fn file(&self) -> PathBuf {
@@ -225,6 +237,10 @@ impl Reconcile for Scrub {
         }
         let mut position = self.position.unwrap_or_else(|| self.load(now));
         let is_new_round = position.container == ContainerId(0);
+        if is_new_round {
+            // The rest before a full scrub does not count as part of it.
+            position.began = now;
+        }
         let known =
             self.list.take().filter(|list| !is_new_round && list.made_at.elapsed() < LIST_EVERY);
         let list = known.unwrap_or_else(|| self.list_containers());
@@ -243,10 +259,20 @@ impl Reconcile for Scrub {
                 self.datanode.store.get(*id).filter(|container| self.is_here(container))
             {
                 let has_ended = self.verify(&container, &mut position, &mut report, budget).await;
-                if !has_ended.map_err(|fault| PassError::Failed(fault.to_string()))? {
-                    break;
+                let tries = std::mem::take(&mut self.failed_passes) + 1;
+                match has_ended {
+                    Ok(false) => break,
+                    // Every block has been verified, and damaged blocks have their own marks.
+                    Ok(true) => container.set_damage_mark(false).await,
+                    Err(fault) if tries < ROW_TRIES => {
+                        (self.position, self.failed_passes) = (Some(position), tries);
+                        return Err(PassError::Failed(fault.to_string()));
+                    }
+                    Err(fault) => {
+                        warn!(container = %id, %fault, "container has rows that cannot be read");
+                        container.set_damage_mark(true).await;
+                    }
                 }
-                container.end_scrub().await;
             }
             position = Position::at(ContainerId(id.0.saturating_add(1)), position.began);
         }
@@ -270,27 +296,5 @@ impl Reconcile for Scrub {
         report.container = position.container.0;
         metrics::counter!("datanode_scrubbed_bytes_total").increment(report.verified_bytes);
         Ok(PassStatus { requeue: Requeue::AfterInterval, report })
-    }
-}
-
-impl Container {
-    /// Clears the container's damage mark. By now, every block has been verified, and damaged
-    /// blocks have their own marks.
-    async fn end_scrub(self: &Arc<Self>) {
-        if !self.row().is_damaged {
-            return;
-        }
-        let container = Arc::clone(self);
-        let clearing = tokio::task::spawn_blocking(move || {
-            let lock = container.lock_rows();
-            if let Err(error) = lock.change_state(lock.state(), false) {
-                warn!(
-                    container = %container.id,
-                    %error,
-                    "cannot clear the damage mark of an intact container"
-                );
-            }
-        });
-        let _ = clearing.await;
     }
 }

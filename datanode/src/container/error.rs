@@ -14,10 +14,11 @@ pub(crate) enum RowOrDiskError {
 }
 
 impl RowOrDiskError {
-    /// Converts the error. A row that cannot be read takes the disk out of service.
+    /// Converts the error. Rows are read before anything is changed, so a row that cannot be read
+    /// leaves the disk in service.
     pub(crate) fn into_disk_error(self, disk: &Disk) -> DiskError {
         match self {
-            Self::Fault(fault) => disk.fault(fault),
+            Self::Fault(fault) => disk.unreadable(fault),
             Self::Disk(error) => error,
         }
     }

@@ -13,6 +13,7 @@ mod copy;
 mod error;
 mod lost;
 mod sync;
+mod unreadable;
 mod write;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -233,7 +234,8 @@ impl Container {
             return Ok(file);
         }
         let open = || DataFile::open(&self.disk.container_path(self.id), &self.disk.io);
-        self.disk.files.open(&self.file, open)
+        // Retry once, because a change that cannot open the file takes the disk out of service.
+        self.disk.files.open(&self.file, || open().or_else(|_| open()))
     }
 
     fn not_opened(&self, error: &io::Error, is_gone: bool) -> DiskError {
@@ -481,7 +483,7 @@ impl Drop for RowsLock<'_> {
 
 impl RowsLock<'_> {
     pub(crate) fn lookup(&self, local: u64) -> Result<Option<Arc<BlockRow>>, StorageFault> {
-        self.container.lookup(local)
+        self.container.disk.index.with_retries(|| self.container.lookup(local))
     }
 
     /// Replaces the row `before`. The data that the new row refers to must already be in the file.

@@ -183,7 +183,7 @@ impl Incoming {
         let length = self.full.iter().map(|extent| u64::from(extent.length)).sum();
         let sums = checksums.to_le_bytes();
         let lock = container.lock_rows();
-        let before = lock.lookup(self.local).map_err(|fault| container.disk.fault(fault))?;
+        let before = lock.lookup(self.local).map_err(|fault| container.disk.unreadable(fault))?;
         let row = BlockRow {
             state: BlockState::Written,
             length,

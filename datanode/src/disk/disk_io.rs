@@ -29,6 +29,7 @@ pub(crate) enum Step {
     Sync,
     Punch,
     Directory,
+    IndexRead,
     IndexWrite,
     IndexSync,
 }

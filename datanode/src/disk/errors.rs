@@ -16,17 +16,32 @@ pub enum StartError {
     Io { what: &'static str, path: PathBuf, source: std::io::Error },
     #[error("{}: another process uses this disk", _0.display())]
     InUse(PathBuf),
-    #[error("{path}: {fault}; to rebuild the index from the remaining container files, run `trioxide repair index --disk {path} --yes`", path = path.display())]
+    #[error(
+        "{path}: {fault}; to rebuild the index from the remaining container files, run `trioxide \
+         repair index --disk {path} --yes`",
+        path = path.display()
+    )]
     Disk { path: PathBuf, fault: StorageFault },
     #[error("{}: the disk's identity cannot be read: {source}", path.display())]
     Identity { path: PathBuf, source: IdentityError },
     #[error("{}: the disk holds containers, but its file `identity` is missing", _0.display())]
     NoIdentity(PathBuf),
-    #[error("{}: this disk belongs to {owner}, but the other disks belong to {others}", path.display())]
+    #[error(
+        "{}: this disk belongs to {owner}, but the other disks belong to {others}",
+        path.display()
+    )]
     ForeignDisk { path: PathBuf, owner: String, others: String },
-    #[error("{}: nothing is mounted at {}, which is listed in /etc/fstab", path.display(), mount_point.display())]
+    #[error(
+        "{}: nothing is mounted at {}, which is listed in /etc/fstab",
+        path.display(),
+        mount_point.display()
+    )]
     NotMounted { path: PathBuf, mount_point: PathBuf },
-    #[error("{path}: the directory is empty, and {missing} is missing. Mount that disk, or run `trioxide repair disk --disk {path} --yes` if a new disk replaces it", path = path.display())]
+    #[error(
+        "{path}: the directory is empty, and {missing} is missing. Mount that disk, or run \
+         `trioxide repair disk --disk {path} --yes` if a new disk replaces it",
+        path = path.display()
+    )]
     MissingDisk { path: PathBuf, missing: MissingDisk },
     #[error("{}: this directory is already a datanode's disk", _0.display())]
     NotEmpty(PathBuf),
@@ -43,6 +58,9 @@ pub(crate) enum DiskError {
     Full,
     #[error("no more files can be opened at the moment")]
     TooManyFiles,
+    /// A read failed. The disk stays in service.
+    #[error("the disk cannot read: {0}")]
+    Unreadable(String),
     #[error("the disk is out of service: {0}")]
     Failed(String),
 }

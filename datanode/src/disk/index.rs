@@ -7,18 +7,22 @@
 //! disk is still fine, so the database is reopened. It then contains either all of the change or
 //! none of it. The old handle is invalid from then on: its reads are not trusted, and its writes
 //! fail.
+//!
+//! The database is also reopened after a failed read, but never after a failed sync or a write that
+//! failed with an I/O error.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
 
 use datanode_core::rows::{
     BlockRow, ContainerRow, GroupRow, block_key, number_key, open, seal, split_block_key,
     split_number_key,
 };
 use datanode_core::space::{Span, free};
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use redb::{
     AccessGuard, Database, ReadTransaction, ReadableDatabase, ReadableTable, Table, TableDefinition,
 };
@@ -26,7 +30,7 @@ use tables::StorageFault;
 use types::{ContainerId, PipelineId};
 
 use super::disk_io::DiskIo;
-use super::index_file::{FileState, IndexFile};
+use super::index_file::{Failures, FileState, IndexFile};
 
 type Bytes = &'static [u8];
 type Entry<'a> = Result<(AccessGuard<'a, Bytes>, AccessGuard<'a, Bytes>), redb::StorageError>;
@@ -36,12 +40,19 @@ const CONTAINERS: TableDefinition<'static, Bytes, Bytes> = TableDefinition::new(
 const GROUPS: TableDefinition<'static, Bytes, Bytes> = TableDefinition::new("groups");
 const DEAD: TableDefinition<'static, Bytes, Bytes> = TableDefinition::new("dead");
 
+/// Time for which a change is retried while the disk returns read errors.
+const RETRY_FOR: Duration = Duration::from_secs(5);
+const RETRY_PAUSE: Duration = Duration::from_millis(50);
+
 #[derive(Debug)]
 pub(crate) struct Index {
     path: PathBuf,
     cache_bytes: usize,
     io: Arc<DiskIo>,
     opened: RwLock<Arc<Opened>>,
+    failures: Arc<Failures>,
+    /// Held during a commit and while the database is reopened, so that only one handle writes.
+    writing: Mutex<()>,
 }
 
 #[derive(Debug)]
@@ -88,8 +99,13 @@ fn fault(error: impl std::fmt::Display) -> StorageFault {
 }
 
 impl Opened {
-    fn open(path: &Path, cache_bytes: usize, io: &Arc<DiskIo>) -> Result<Arc<Self>, StorageFault> {
-        let state = Arc::default();
+    fn open(
+        path: &Path,
+        cache_bytes: usize,
+        io: &Arc<DiskIo>,
+        failures: &Arc<Failures>,
+    ) -> Result<Arc<Self>, StorageFault> {
+        let state = Arc::new(FileState { failures: Arc::clone(failures), ..FileState::default() });
         let file = IndexFile::open(path, io, &state).map_err(fault)?;
         let db = Database::builder()
             .set_cache_size(cache_bytes)
@@ -100,6 +116,7 @@ impl Opened {
 
     fn has_ended(&self) -> bool {
         self.state.has_ended.load(Ordering::Acquire)
+            || self.state.read_failed.load(Ordering::Acquire)
     }
 }
 
@@ -109,8 +126,16 @@ impl Index {
         cache_bytes: usize,
         io: &Arc<DiskIo>,
     ) -> Result<Self, IndexError> {
-        let opened = RwLock::new(Opened::open(path, cache_bytes, io)?);
-        let index = Self { path: path.to_path_buf(), cache_bytes, io: Arc::clone(io), opened };
+        let (failures, writing) = (Arc::default(), Mutex::default());
+        let opened = RwLock::new(Opened::open(path, cache_bytes, io, &failures)?);
+        let index = Self {
+            path: path.to_path_buf(),
+            cache_bytes,
+            io: Arc::clone(io),
+            opened,
+            failures,
+            writing,
+        };
         // Commit only if the tables do not exist yet, so that a datanode with a full disk can
         // start.
         if !index.has_tables()? {
@@ -126,16 +151,47 @@ impl Index {
         })
     }
 
-    /// Returns the open database. Reopens it if the handle became invalid because the disk was
-    /// full.
+    /// Returns whether a write or a sync has failed, so that the disk must go out of service.
+    pub(crate) fn is_broken(&self) -> bool {
+        self.failures.is_broken.load(Ordering::Acquire)
+    }
+
+    /// Repeats `work` for up to [`RETRY_FOR`] while it fails because of read errors. Changes use
+    /// this: unlike a reader, they cannot switch to another replica. Blocks the calling thread.
+    pub(crate) fn with_retries<T, E>(&self, work: impl Fn() -> Result<T, E>) -> Result<T, E> {
+        let failed_reads = || self.failures.reads.load(Ordering::Acquire);
+        let mut first_failure = None;
+        loop {
+            let before = failed_reads();
+            let outcome = work();
+            if outcome.is_ok()
+                || failed_reads() == before
+                || self.is_broken()
+                || first_failure.get_or_insert_with(Instant::now).elapsed() >= RETRY_FOR
+            {
+                return outcome;
+            }
+            std::thread::sleep(RETRY_PAUSE);
+        }
+    }
+
+    /// Returns the open database. Reopens it if a full disk or a failed read made the handle
+    /// invalid.
     fn opened(&self) -> Result<Arc<Opened>, StorageFault> {
         let opened = Arc::clone(&self.opened.read());
         if !opened.has_ended() {
             return Ok(opened);
         }
+        let _writing = self.writing.lock();
         let mut place = self.opened.write();
         if place.has_ended() {
-            *place = Opened::open(&self.path, self.cache_bytes, &self.io)?;
+            if self.is_broken() {
+                return Err(fault("a write or a sync has failed"));
+            }
+            // A missing file must not become a new, empty index.
+            std::fs::metadata(&self.path).map_err(fault)?;
+            place.state.has_ended.store(true, Ordering::Release);
+            *place = Opened::open(&self.path, self.cache_bytes, &self.io, &self.failures)?;
         }
         Ok(Arc::clone(&place))
     }
@@ -146,8 +202,8 @@ impl Index {
     ) -> Result<T, StorageFault> {
         let opened = self.opened()?;
         let outcome = opened.db.begin_read().map_err(fault).and_then(|read| work(&read));
-        // If a commit ran out of space during this read, the handle is no longer valid, and the
-        // pages that were read may have been overwritten. Retry the read with a new handle.
+        // If the handle became invalid during this read, the pages that were read may have been
+        // overwritten. Retry the read with a new handle.
         if !opened.has_ended() {
             return outcome;
         }
@@ -234,7 +290,12 @@ impl Index {
     /// Makes all changes durable atomically, and returns the pages of the container files that can
     /// be punched out.
     pub(crate) fn commit(&self, changes: Changes) -> Result<Vec<(ContainerId, Span)>, IndexError> {
+        self.with_retries(move || self.commit_once(&changes))
+    }
+
+    fn commit_once(&self, changes: &Changes) -> Result<Vec<(ContainerId, Span)>, IndexError> {
         let opened = self.opened()?;
+        let _writing = self.writing.lock();
         opened.state.ran_full.store(false, Ordering::Release);
         apply(&opened.db, changes).map_err(|fault| {
             if !opened.state.ran_full.load(Ordering::Acquire) {
@@ -246,7 +307,7 @@ impl Index {
     }
 }
 
-fn apply(db: &Database, changes: Changes) -> Result<Vec<(ContainerId, Span)>, StorageFault> {
+fn apply(db: &Database, changes: &Changes) -> Result<Vec<(ContainerId, Span)>, StorageFault> {
     let mut txn = db.begin_write().map_err(fault)?;
     txn.set_quick_repair(true);
     let mut punch = Vec::new();
@@ -255,35 +316,35 @@ fn apply(db: &Database, changes: Changes) -> Result<Vec<(ContainerId, Span)>, St
         let mut containers = txn.open_table(CONTAINERS).map_err(fault)?;
         let mut groups = txn.open_table(GROUPS).map_err(fault)?;
         let mut dead = txn.open_table(DEAD).map_err(fault)?;
-        for container in changes.dropped {
+        for &container in &changes.dropped {
             remove_range(&mut blocks, container)?;
             remove_range(&mut dead, container)?;
             containers.remove(number_key(container.0).as_slice()).map_err(fault)?;
         }
-        for container in changes.without_tombstones {
+        for &container in &changes.without_tombstones {
             remove_tombstones(&mut blocks, container)?;
         }
-        for (container, local, row) in changes.blocks {
-            let key = block_key(container, local);
+        for (container, local, row) in &changes.blocks {
+            let key = block_key(*container, *local);
             match row {
-                Some(row) => blocks.insert(key.as_slice(), seal(&key, &*row).as_slice()),
+                Some(row) => blocks.insert(key.as_slice(), seal(&key, &**row).as_slice()),
                 None => blocks.remove(key.as_slice()),
             }
             .map_err(fault)?;
         }
-        for (container, row) in changes.containers {
+        for (container, row) in &changes.containers {
             let key = number_key(container.0);
-            containers.insert(key.as_slice(), seal(&key, &row).as_slice()).map_err(fault)?;
+            containers.insert(key.as_slice(), seal(&key, row).as_slice()).map_err(fault)?;
         }
-        for (pipeline, row) in changes.groups {
+        for (pipeline, row) in &changes.groups {
             let key = number_key(pipeline.0);
             match row {
-                Some(row) => groups.insert(key.as_slice(), seal(&key, &row).as_slice()),
+                Some(row) => groups.insert(key.as_slice(), seal(&key, row).as_slice()),
                 None => groups.remove(key.as_slice()),
             }
             .map_err(fault)?;
         }
-        for (container, span) in changes.dead {
+        for &(container, span) in &changes.dead {
             punch.extend(free_span(&mut dead, container, span)?.map(|span| (container, span)));
         }
     }

@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use redb::StorageBackend;
 
@@ -16,8 +16,20 @@ use super::disk_io::{DiskIo, Need, Step, is_full};
 pub(super) struct FileState {
     /// Whether a write has failed for lack of space since this flag was last reset.
     pub(super) ran_full: AtomicBool,
-    /// Whether this handle is invalid because a commit ran out of space.
+    /// Whether this handle is invalid: a commit ran out of space, or the index was reopened.
     pub(super) has_ended: AtomicBool,
+    /// Whether a read has failed. redb then refuses all further work with this handle.
+    pub(super) read_failed: AtomicBool,
+    pub(super) failures: Arc<Failures>,
+}
+
+/// Failures of all handles of the index's file.
+#[derive(Debug, Default)]
+pub(super) struct Failures {
+    pub(super) reads: AtomicU64,
+    /// Whether a sync has failed, or a write for another reason than lack of space. The content of
+    /// the file is then unknown, so it must not be reopened.
+    pub(super) is_broken: AtomicBool,
 }
 
 /// Handle of the index's file. The disk's lock keeps other processes from opening it.
@@ -48,18 +60,28 @@ impl IndexFile {
         let outcome = self.io.attempt(step, Need::Upkeep, work);
         if step == Step::IndexWrite && outcome.as_ref().is_err_and(is_full) {
             self.state.ran_full.store(true, Ordering::Release);
+        } else if outcome.is_err() {
+            self.state.failures.is_broken.store(true, Ordering::Release);
         }
         outcome
+    }
+
+    fn attempt_read<T>(&self, work: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+        self.io.attempt(Step::IndexRead, Need::Data, work).inspect_err(|_| {
+            self.state.read_failed.store(true, Ordering::Release);
+            self.state.failures.reads.fetch_add(1, Ordering::AcqRel);
+            self.io.count_read_error();
+        })
     }
 }
 
 impl StorageBackend for IndexFile {
     fn len(&self) -> io::Result<u64> {
-        Ok(self.file.metadata()?.len())
+        self.attempt_read(|| Ok(self.file.metadata()?.len()))
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.file.read_exact_at(out, offset)
+        self.attempt_read(|| self.file.read_exact_at(out, offset))
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {

@@ -13,7 +13,7 @@
 //!
 //! A write or a sync that fails takes the disk out of service until the process exits, because it
 //! is then unknown which bytes have reached the disk. A lack of space is not a failure: the disk
-//! refuses blocks, and deletes continue.
+//! refuses blocks, and deletes continue. A failed read fails only the request that needed it.
 
 mod ballast;
 mod data_file;
@@ -177,7 +177,10 @@ impl Disk {
                     return Err(StartError::Disk { path: root.to_path_buf(), fault: lost });
                 }
                 LostData::Replace => {
-                    warn!(disk = %root.display(), "index is missing, rebuilding it from the container files");
+                    warn!(
+                        disk = %root.display(),
+                        "index is missing, rebuilding it from the container files"
+                    );
                     rebuild::rebuild(root)?;
                 }
             }
@@ -279,6 +282,13 @@ impl Disk {
         self.space.lock().at = None;
     }
 
+    /// Converts the error of an index lookup that happened before anything was changed. The disk
+    /// stays in service, unless the index was reopened for the lookup and could not be synced.
+    pub(crate) fn unreadable(&self, fault: StorageFault) -> DiskError {
+        if self.index.is_broken() { self.fault(fault) } else { DiskError::Unreadable(fault.0) }
+    }
+
+    /// Takes the disk out of service because a change cannot be completed.
     pub(crate) fn fault(&self, fault: StorageFault) -> DiskError {
         self.fail(fault.0)
     }

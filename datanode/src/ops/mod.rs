@@ -47,6 +47,6 @@ fn not_done<R>(error: DiskError, full: R) -> CallError<R> {
     match error {
         DiskError::Full => CallError::Rejected(full),
         DiskError::TooManyFiles => CallError::NotApplied(NotApplied::Busy),
-        DiskError::Failed(why) => CallError::unavailable(why),
+        DiskError::Unreadable(why) | DiskError::Failed(why) => CallError::unavailable(why),
     }
 }

@@ -1,17 +1,40 @@
 //! Commits a block in its pipeline's log.
+//!
+//! A writer drops a slow replica, which may be the leader. A leader that lacks the streamed data
+//! commits the block only if a majority of the pipeline confirms that it has the data. The leader
+//! then fetches the data like any other replica.
 
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
-use datanode_api::{BlockPut, ChunkChecksums, MAX_INLINE_BLOCK, PutBlock, PutContent, PutRejected};
+use bytes::Bytes;
+use datanode_api::{
+    BlockPut, ChunkChecksums, MAX_INLINE_BLOCK, PutBlock, PutContent, PutRejected, ReadChecksums,
+};
 use datanode_core::command::{self, CommandAnswer, PipelineCommand};
 use datanode_core::record::ContainerState;
 use datanode_core::rows::{BlockRow, BlockState};
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use rpc::{CallContext, CallError, NotApplied};
 use scm_api::token::{Access, Target};
 
 use super::{not_done, not_served, refused};
 use crate::pipeline::Pipeline;
 use crate::shared::Inner;
+
+/// Timeout for asking another member whether it has a block.
+const PEER_TIMEOUT: Duration = Duration::from_secs(2);
+/// Pause before the other members are asked again whether they have applied a commit.
+const PEER_PAUSE: Duration = Duration::from_millis(10);
+
+/// State of a block on this datanode before its commit is proposed.
+enum BlockPresence {
+    Committed,
+    /// The data is on the disk or in the request.
+    Data,
+    NoData,
+}
 
 pub(crate) async fn run(
     datanode: &Arc<Inner>,
@@ -36,8 +59,16 @@ pub(crate) async fn run(
         return Err(CallError::not_leader(Some(leader)));
     }
     let sums = request.checksums.to_le_bytes();
-    if is_done(datanode, &pipeline, &request, &sums)? {
-        return Ok(BlockPut { length: request.length });
+    match find(datanode, &pipeline, &request, &sums)? {
+        BlockPresence::Committed => return acknowledge(datanode, &pipeline, &cx, &request).await,
+        BlockPresence::Data => {}
+        BlockPresence::NoData => {
+            let members = pipeline.peers().len() + 1;
+            let (token, majority) = (&request.token, members / 2 + 1);
+            if !peers_have(datanode, &pipeline, &cx, &request, token, majority).await {
+                return Err(CallError::Rejected(PutRejected::NotWritten));
+            }
+        }
     }
     let command = encode(&request, &sums);
     let proposed = pipeline.group.propose(None, command, cx.deadline).await;
@@ -53,7 +84,7 @@ pub(crate) async fn run(
     match answer.map_err(|fault| CallError::Unknown(fault.0))? {
         CommandAnswer::Done => {
             metrics::counter!("datanode_blocks_put").increment(1);
-            Ok(BlockPut { length: request.length })
+            acknowledge(datanode, &pipeline, &cx, &request).await
         }
         CommandAnswer::Closed | CommandAnswer::Deleted => {
             Err(CallError::Rejected(PutRejected::Closed))
@@ -62,6 +93,63 @@ pub(crate) async fn run(
         CommandAnswer::DiskFull => Err(CallError::Rejected(PutRejected::DiskFull)),
         CommandAnswer::DiskFailed => Err(CallError::Unknown("the leader's disk failed".to_owned())),
     }
+}
+
+/// Returns whether at least `needed` other members have the data of the block. With a read token,
+/// a member counts only if it has also applied the commit.
+async fn peers_have(
+    datanode: &Inner,
+    pipeline: &Pipeline,
+    cx: &CallContext,
+    request: &PutBlock,
+    token: &Bytes,
+    needed: usize,
+) -> bool {
+    let deadline = cx.deadline.min(Instant::now() + PEER_TIMEOUT);
+    let peers = pipeline.peers();
+    let mut calls = FuturesUnordered::new();
+    for peer in &peers {
+        let read = ReadChecksums { block: request.block, token: token.clone() };
+        calls.push(datanode.peers.checksums(peer, CallContext { deadline, ..cx.clone() }, read));
+    }
+    let mut confirmed = 0;
+    while confirmed < needed
+        && let Some(reply) = calls.next().await
+    {
+        confirmed += usize::from(reply.is_ok_and(|found| {
+            found.length == request.length && found.checksums == request.checksums
+        }));
+    }
+    confirmed >= needed
+}
+
+/// Acknowledges a committed block as soon as it can be read. If this datanode lacks the data,
+/// another member must apply the commit first.
+async fn acknowledge(
+    datanode: &Inner,
+    pipeline: &Pipeline,
+    cx: &CallContext,
+    request: &PutBlock,
+) -> Result<BlockPut, CallError<PutRejected>> {
+    let is_missing = || {
+        let container = datanode.store.get(request.block.container);
+        let row = container.and_then(|container| container.lookup(request.block.local).ok()?);
+        row.is_some_and(|row| row.state == BlockState::Missing)
+    };
+    while request.content == PutContent::Streamed && is_missing() {
+        let token =
+            datanode.tokens.seal_read(Target::Block(request.block), 0, &datanode.config.name);
+        if let Some(token) = token
+            && peers_have(datanode, pipeline, cx, request, &token, 1).await
+        {
+            break;
+        }
+        if cx.is_over() {
+            return Err(CallError::Unknown("no replica serves the block yet".to_owned()));
+        }
+        tokio::time::sleep(PEER_PAUSE).await;
+    }
+    Ok(BlockPut { length: request.length })
 }
 
 /// Checks that the content, the length and the checksums of the request match each other.
@@ -81,14 +169,14 @@ fn check_content(request: &PutBlock) -> Result<(), PutRejected> {
     Ok(())
 }
 
-/// Returns whether the block is already committed. If applying the request would fail, rejects it
-/// now, to avoid a useless log entry.
-fn is_done(
+/// Returns the state of the block. If applying the request would fail, rejects it now, to avoid a
+/// useless log entry.
+fn find(
     datanode: &Inner,
     pipeline: &Pipeline,
     request: &PutBlock,
     sums: &[u8],
-) -> Result<bool, CallError<PutRejected>> {
+) -> Result<BlockPresence, CallError<PutRejected>> {
     let rejected = |rejection| Err(CallError::Rejected(rejection));
     let space = match &request.content {
         PutContent::Inline(content) => content.len() as u64,
@@ -100,15 +188,15 @@ fn is_done(
         Some(container) if container.pipeline() != pipeline.id || container.is_gone() => {
             return rejected(PutRejected::Closed);
         }
-        Some(container) => container
-            .lookup(request.block.local)
-            .map_err(|fault| CallError::unavailable(container.disk.fault(fault)))?,
+        Some(container) => {
+            container.row_to_read(request.block.local).map_err(CallError::unavailable)?
+        }
         None => None,
     };
     let has_content = |row: &BlockRow| row.has_content(request.length, sums);
     match row.as_deref() {
         Some(row) if row.state == BlockState::Tombstone => return rejected(PutRejected::Closed),
-        Some(row) if row.is_committed() && has_content(row) => return Ok(true),
+        Some(row) if row.is_committed() && has_content(row) => return Ok(BlockPresence::Committed),
         Some(row) if row.is_committed() => return rejected(PutRejected::Exists),
         _ => {}
     }
@@ -116,9 +204,9 @@ fn is_done(
         return rejected(PutRejected::Closed);
     }
     match (&request.content, row.as_deref()) {
-        (PutContent::Streamed, Some(row)) if has_content(row) => Ok(false),
-        (PutContent::Streamed, _) => rejected(PutRejected::NotWritten),
-        (PutContent::Inline(_), _) => Ok(false),
+        (PutContent::Streamed, Some(row)) if has_content(row) => Ok(BlockPresence::Data),
+        (PutContent::Streamed, _) => Ok(BlockPresence::NoData),
+        (PutContent::Inline(_), _) => Ok(BlockPresence::Data),
     }
 }
 

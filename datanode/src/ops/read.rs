@@ -62,7 +62,7 @@ pub(crate) async fn run(
 ) -> Result<BlockData, CallError<ReadRejected>> {
     let ReadBlock { block, token, offset, length } = request;
     let end = offset.checked_add(length).ok_or(CallError::Rejected(ReadRejected::OutOfRange))?;
-    let (container, row) = find(datanode, block, &token, end)?;
+    let (container, row) = find(datanode, block, &token, Access::Read, end)?;
     if end > row.length {
         return Err(CallError::Rejected(ReadRejected::OutOfRange));
     }
@@ -82,31 +82,33 @@ pub(crate) async fn run(
     Ok(BlockData { length, stream: reading.into_stream(first).boxed() })
 }
 
-/// Checks the token, and returns a readable block with its container.
+/// Checks the token, and returns a readable block with its container. With write access, also
+/// returns a block that has been streamed but not committed.
 fn find(
     datanode: &Inner,
     block: BlockId,
     token: &Bytes,
+    access: Access,
     end: u64,
 ) -> Result<(Arc<Container>, Arc<BlockRow>), CallError<ReadRejected>> {
-    let gate = datanode.tokens.check(token, Target::Block(block), Access::Read, end);
+    let gate = datanode.tokens.check(token, Target::Block(block), access, end);
     gate.map_err(|refusal| refused(refusal, ReadRejected::PermissionDenied))?;
     let no_such = || CallError::Rejected(ReadRejected::NoSuchBlock);
     let container = datanode.store.get(block.container).ok_or_else(no_such)?;
     container.disk.check().map_err(CallError::unavailable)?;
-    let row = container
-        .lookup(block.local)
-        .map_err(|fault| CallError::unavailable(container.disk.fault(fault)))?;
-    let row = row.filter(|row| row.is_readable()).ok_or_else(no_such)?;
+    let row = container.row_to_read(block.local).map_err(CallError::unavailable)?;
+    let is_streamed = |row: &BlockRow| access == Access::Write && row.state == BlockState::Written;
+    let row = row.filter(|row| row.is_readable() || is_streamed(row)).ok_or_else(no_such)?;
     Ok((container, row))
 }
 
-/// Returns the checksums that were committed with a block.
+/// Returns the checksums of a block whose data is on this datanode.
 pub(crate) fn checksums(
     datanode: &Inner,
     request: &ReadChecksums,
 ) -> Result<BlockChecksums, CallError<ReadRejected>> {
-    let (_, row) = find(datanode, request.block, &request.token, 0)?;
+    let access = datanode.tokens.access_of(&request.token).unwrap_or(Access::Read);
+    let (_, row) = find(datanode, request.block, &request.token, access, 0)?;
     let checksums = ChunkChecksums::from_le_bytes(&row.sums).unwrap_or_default();
     Ok(BlockChecksums { length: row.length, checksums })
 }
@@ -150,7 +152,7 @@ impl Reading {
         end: u64,
         disk_reads: Arc<Semaphore>,
     ) -> Result<Self, crate::disk::DiskError> {
-        let file = container.file()?;
+        let file = container.file_to_read(local)?;
         Ok(Self {
             container,
             local,
@@ -222,7 +224,7 @@ impl Reading {
         };
         let bytes = match bytes {
             Ok(bytes) => bytes,
-            Err(fault) => return Err(self.judge(fault).await),
+            Err(fault) => return Err(self.record_fault(fault).await),
         };
         let good = bytes.len() as u64;
         if good < slice.length {
@@ -308,7 +310,7 @@ impl Reading {
 
     /// Records a damaged or unreadable block in its container. If the block was deleted or moved
     /// during the read, returns [`ReadFault::Gone`] instead.
-    async fn judge(&self, fault: ReadFault) -> ReadFault {
+    async fn record_fault(&self, fault: ReadFault) -> ReadFault {
         let is_same = |row: &Arc<BlockRow>| row.is_readable() && row.extents == self.row.extents;
         let is_gone = || {
             let now = self.container.lookup(self.local);
@@ -406,7 +408,7 @@ impl Container {
                     lock.set(local, Some(&now), Some(BlockRow { state, ..(*now).clone() }));
                 }
                 Ok(_) => {}
-                Err(fault) => drop(container.disk.fault(fault)),
+                Err(fault) => drop(container.disk.unreadable(fault)),
             }
         });
         // The mark is only a hint. If it is lost, the next reader sets it again.

@@ -71,9 +71,7 @@ fn check_wanted(
     request: &WriteBlock,
 ) -> Result<(), CallError<WriteRejected>> {
     let row = container.row();
-    let existing = container
-        .lookup(request.block.local)
-        .map_err(|fault| CallError::unavailable(container.disk.fault(fault)))?;
+    let existing = container.row_to_read(request.block.local).map_err(CallError::unavailable)?;
     let is_missing = match existing.as_deref().map(|row| row.state) {
         None | Some(BlockState::Written) => false,
         Some(BlockState::Missing) => true,

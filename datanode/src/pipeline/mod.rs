@@ -225,9 +225,7 @@ impl Pipelines {
     }
 
     async fn resume(&self, pipeline: PipelineId, disk: &Arc<Disk>) -> Result<(), PipelineError> {
-        let reading = Arc::clone(disk);
-        let rows =
-            blocking(move || reading.index.groups().map_err(|fault| reading.fault(fault))).await?;
+        let rows = recorded_on(disk).await?;
         if let Some(row) = rows.get(&pipeline) {
             self.start_or_close(pipeline, disk, row.clone()).await?;
         }
@@ -239,18 +237,28 @@ impl Pipelines {
     pub(crate) async fn load(&self) -> Result<(), PipelineError> {
         let _one_at_a_time = self.changing.lock().await;
         for disk in &self.store.disks {
-            let groups = blocking({
-                let disk = Arc::clone(disk);
-                move || disk.index.groups().map_err(|fault| disk.fault(fault))
-            })
-            .await?;
-            for (pipeline, row) in groups {
-                self.start_or_close(pipeline, disk, row).await?;
-            }
+            self.load_disk(disk).await.or_else(|error| self.continue_without(disk, error))?;
         }
         self.close_orphans().await?;
         self.is_loaded.store(true, Ordering::Release);
         Ok(())
+    }
+
+    async fn load_disk(&self, disk: &Arc<Disk>) -> Result<(), PipelineError> {
+        for (pipeline, row) in recorded_on(disk).await? {
+            self.start_or_close(pipeline, disk, row).await?;
+        }
+        Ok(())
+    }
+
+    /// Takes a disk out of service after it has failed during startup. The logs of its pipelines
+    /// are kept. Returns the error if the disk is not its cause, or if no other disk is left.
+    fn continue_without(&self, disk: &Disk, error: PipelineError) -> Result<(), PipelineError> {
+        if let PipelineError::Disk(cause) = &error {
+            disk.fail(format!("starting its pipelines: {cause}"));
+        }
+        let has_others = self.store.disks.iter().any(|other| other.failure().is_none());
+        if disk.failure().is_some() && has_others { Ok(()) } else { Err(error) }
     }
 
     async fn start_or_close(
@@ -266,7 +274,11 @@ impl Pipelines {
             // could not be installed. Keep and close the containers. The SCM decides which replica
             // is the most complete.
             Err(PipelineError::Group(OpenError::Mismatch { what, .. })) => {
-                error!(%pipeline, %what, "pipeline log does not match the containers, quasi-closing them");
+                error!(
+                    %pipeline,
+                    %what,
+                    "pipeline log does not match the containers, quasi-closing them"
+                );
                 self.quasi_close(pipeline, disk).await
             }
             Err(error) => Err(error),
@@ -279,12 +291,16 @@ impl Pipelines {
         let mut orphans = BTreeMap::new();
         for container in self.store.containers() {
             let row = container.row();
-            if row.state == ContainerState::Open && self.get(row.pipeline).is_none() {
+            if row.state == ContainerState::Open
+                && self.get(row.pipeline).is_none()
+                && container.disk.failure().is_none()
+            {
                 orphans.insert(row.pipeline, Arc::clone(&container.disk));
             }
         }
         for (pipeline, disk) in orphans {
-            self.quasi_close(pipeline, &disk).await?;
+            let closed = self.quasi_close(pipeline, &disk).await;
+            closed.or_else(|error| self.continue_without(&disk, error))?;
         }
         Ok(())
     }
@@ -402,7 +418,8 @@ impl Pipelines {
         let disks = self.store.disks.clone();
         blocking(move || {
             for disk in disks.iter().filter(|disk| disk.failure().is_none()) {
-                if disk.index.groups().map_err(|fault| disk.fault(fault))?.contains_key(&pipeline) {
+                let groups = disk.index.groups().map_err(|fault| disk.unreadable(fault))?;
+                if groups.contains_key(&pipeline) {
                     return Ok(Some(Arc::clone(disk)));
                 }
             }
@@ -421,7 +438,11 @@ impl Pipelines {
             for container in store.of_pipeline(pipeline) {
                 let row = container.row();
                 if row.state == ContainerState::Open {
-                    warn!(container = %container.id, %pipeline, "quasi-closing container because its pipeline is gone");
+                    warn!(
+                        container = %container.id,
+                        %pipeline,
+                        "quasi-closing container because its pipeline is gone"
+                    );
                     container
                         .lock_rows()
                         .change_state(ContainerState::QuasiClosed, row.is_damaged)?;
@@ -449,7 +470,11 @@ impl Pipelines {
         let until = Instant::now() + at_most;
         for pipeline in self.all().iter().filter(|pipeline| pipeline.members.len() == 1) {
             if let Err(error) = pipeline.group.read_barrier(until).await {
-                warn!(pipeline = %pipeline.id, %error, "pipeline has not applied its whole log yet");
+                warn!(
+                    pipeline = %pipeline.id,
+                    %error,
+                    "pipeline has not applied its whole log yet"
+                );
             }
         }
     }
@@ -464,6 +489,15 @@ async fn hand_over(pipeline: &Pipeline) {
         // The other members will elect a new leader once this member's heartbeats stop.
         Err(error) => warn!(pipeline = %pipeline.id, %error, "cannot transfer leadership"),
     }
+}
+
+/// Returns the pipelines that are recorded on a disk.
+async fn recorded_on(disk: &Arc<Disk>) -> Result<BTreeMap<PipelineId, GroupRow>, PipelineError> {
+    let disk = Arc::clone(disk);
+    blocking(move || {
+        disk.index.with_retries(|| disk.index.groups()).map_err(|fault| disk.fault(fault))
+    })
+    .await
 }
 
 async fn blocking<T: Send + 'static>(

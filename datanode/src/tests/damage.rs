@@ -11,11 +11,11 @@ use raft_node::StateMachine;
 use runtime::Reconcile;
 use scm_api::token::{Access, Target};
 use scm_api::{Order, ReplicaState};
-use types::{ContainerId, PipelineId, RequestId};
+use types::{ContainerId, Millis, PipelineId, RequestId};
 
 use super::rig::*;
 use crate::background::scrub::Scrub;
-use crate::disk::{EIO, Step};
+use crate::disk::{EIO, Need, Step};
 
 /// Returns how many damaged blocks of [`CONTAINER`] the datanode reports.
 fn damaged(node: &Node) -> u64 {
@@ -198,8 +198,7 @@ async fn a_failed_disk_goes_out_of_service_and_the_other_one_continues() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_whose_disk_fails_leaves_its_group_and_neither_flush_nor_snapshot_ends_the_process()
- {
+async fn a_member_with_a_failed_disk_leaves_its_group_and_survives_flushes_and_snapshots() {
     let dir = tempfile::tempdir().expect("a directory");
     let world = World::new();
     let both = vec![dir.path().join("disk"), dir.path().join("second")];
@@ -501,5 +500,27 @@ async fn the_only_replica_stays_in_use_without_the_blocks_that_a_rebuilt_index_l
         report() == Some((ReplicaState::Closed, 1))
     })
     .await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_scrubber_rests_after_every_round() {
+    let (dir, world) = (tempfile::tempdir().expect("a directory"), World::new());
+    let round = Duration::from_secs(1);
+    let node = world.start_with("dn1", dir.path(), |config| config.scrub_round = round).await;
+    let datanode = node.datanode.inner();
+    let disk = &datanode.store.disks[0];
+    datanode.store.get_or_create(disk, Need::Data, CONTAINER, PIPELINE).expect("created");
+    let mut scrub = Scrub::new(Arc::clone(datanode), Arc::clone(disk));
+    scrub.pass(NOW).await.expect("passes");
+    let first = scrub.listed_at();
+    tokio::time::sleep(round).await;
+    let later = NOW + Millis::from(round);
+    scrub.pass(later).await.expect("passes");
+    let second = scrub.listed_at();
+    assert_ne!(first, second);
+    scrub.pass(later).await.expect("passes");
+    assert_eq!(scrub.listed_at(), second, "the third round began without a rest");
+    drop(scrub);
     node.stop().await;
 }

@@ -16,3 +16,4 @@ mod rig;
 mod serving;
 mod snapshots;
 mod tokens;
+mod unreadable;

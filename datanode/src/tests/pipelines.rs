@@ -1,7 +1,8 @@
 //! Tests of pipelines with three datanodes.
 
-use datanode_api::{BlockAccess, ChunkChecksums, PutBlock, PutContent, PutRejected};
+use datanode_api::{BlockAccess, ChunkChecksums, PutBlock, PutContent, PutRejected, WriteBlock};
 use datanode_core::command::{self, PipelineCommand};
+use futures_util::{StreamExt, stream};
 use rpc::{CallError, NotApplied};
 use scm_api::token::{Access, Target};
 use scm_api::{Order, ReplicaState};
@@ -227,13 +228,7 @@ async fn a_leader_that_is_cut_off_from_its_peers_delays_writes_only_until_the_ne
     world.network.isolate(&leader.rpc_endpoint);
     let began = std::time::Instant::now();
     for (local, size) in [(2, 1000), (3, 1_000_000)] {
-        let mut written = write(&client, &nodes.each_ref(), local, &content(local, size)).await;
-        // On a busy machine, the new leader may be the one replica that the writer did not wait
-        // for. Clients then send the data again.
-        while written.as_ref().is_err_and(|why| why.contains(&PutRejected::NotWritten.to_string()))
-        {
-            written = write(&client, &nodes.each_ref(), local, &content(local, size)).await;
-        }
+        let written = write(&client, &nodes.each_ref(), local, &content(local, size)).await;
         written.expect("the other two accept it");
     }
     // Clients used to wait seven seconds for the first replica, which is half of the put timeout.
@@ -376,5 +371,37 @@ async fn a_member_that_needs_purged_entries_gets_a_snapshot_and_fetches_the_byte
         );
     }
     nodes.push(back);
+    stop(nodes).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_without_the_data_commits_it_only_if_a_majority_has_it() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let world = World::new();
+    let nodes = three(&world, &dir).await;
+    let (leaders, followers): (Vec<_>, Vec<_>) = nodes.iter().partition(|node| {
+        node.datanode.inner().pipelines.get(PIPELINE).is_some_and(|one| one.group.is_leader())
+    });
+    let (leader, bytes) = (leaders[0], content(1, 200_000));
+    let token = seal(Target::Block(block(1)), Access::Write, 200_000);
+    let put = PutBlock {
+        block: block(1),
+        pipeline: PIPELINE,
+        token: token.clone(),
+        length: 200_000,
+        checksums: ChunkChecksums::compute(&bytes),
+        content: PutContent::Streamed,
+    };
+    // The second follower first gets other data.
+    for (follower, data) in [(followers[0], 1), (followers[1], 2), (followers[1], 1)] {
+        let refused = leader.datanode.put(&leader.replica(), cx(), put.clone()).await;
+        assert_eq!(refused, Err(CallError::Rejected(PutRejected::NotWritten)));
+        let request = WriteBlock { block: block(1), pipeline: PIPELINE, token: token.clone() };
+        let data = stream::iter([Ok(content(data, 200_000))]).boxed();
+        follower.datanode.write(&follower.replica(), cx(), request, data).await.expect("written");
+    }
+    leader.datanode.put(&leader.replica(), cx(), put).await.expect("a majority has the data");
+    assert_eq!(read(&world.client(), &nodes.each_ref(), 1, 0, 200_000).await, Ok(bytes.to_vec()));
+    until("the leader has fetched the block", async || holds(leader, 1)).await;
     stop(nodes).await;
 }

@@ -1,5 +1,7 @@
 //! The AWS Query protocol of IAM and STS: requests are forms, responses are XML.
 
+use std::collections::BTreeSet;
+
 use types::{IamError, IamValue};
 
 use crate::encoding::percent_decode;
@@ -34,6 +36,7 @@ impl Call {
         let text = std::str::from_utf8(body).map_err(|_| malformed())?;
         let mut action = None;
         let mut parameters = Vec::new();
+        let mut names = BTreeSet::new();
         for pair in text.trim_end().split('&').filter(|pair| !pair.is_empty()) {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
             let (name, value) = (percent_decode(name)?, percent_decode(value)?);
@@ -41,7 +44,7 @@ impl Call {
                 "Action" if action.is_none() => action = Some(value),
                 "Version" => {}
                 // Reject repeated parameters, because they are ambiguous.
-                _ if name == "Action" || parameters.iter().any(|(known, _)| *known == name) => {
+                _ if name == "Action" || !names.insert(name.clone()) => {
                     return Err(malformed());
                 }
                 _ if parameters.len() >= MAX_PARAMETERS => return Err(malformed()),
@@ -172,9 +175,10 @@ mod tests {
         let body = xml.split_once('\n').expect("a declaration").1;
         assert_eq!(
             body,
-            "<ListUsersResponse xmlns=\"https://iam.amazonaws.com/doc/2010-05-08/\"><ListUsersResult><Users><member><UserName>a&lt;b\
-             </UserName></member></Users><IsTruncated>false</IsTruncated></ListUsersResult><ResponseMetadata><RequestId>R</RequestId>\
-             </ResponseMetadata></ListUsersResponse>"
+            "<ListUsersResponse xmlns=\"https://iam.amazonaws.com/doc/2010-05-08/\">\
+             <ListUsersResult><Users><member><UserName>a&lt;b</UserName></member></Users>\
+             <IsTruncated>false</IsTruncated></ListUsersResult><ResponseMetadata>\
+             <RequestId>R</RequestId></ResponseMetadata></ListUsersResponse>"
         );
         assert!(!answer(Service::Sts, "X", &IamValue::empty(), "R").contains("XResult"));
     }

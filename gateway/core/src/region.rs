@@ -77,6 +77,12 @@ impl Region {
         stored.filter(|_| self.accepts_any).unwrap_or(&self.name)
     }
 
+    /// Returns whether the owner of a bucket may create it again. S3 allows this only in
+    /// `us-east-1`.
+    pub fn allows_repeated_creation(&self, constraint: Option<&str>) -> bool {
+        self.for_bucket(constraint) == DEFAULT
+    }
+
     /// Returns whether a `LocationConstraint` names this region. `EU` is an older name for
     /// `eu-west-1` that is still valid there
     /// (<https://docs.aws.amazon.com/AmazonS3/latest/API/API_CreateBucketConfiguration.html>).

@@ -1,6 +1,8 @@
 //! Parameters of administrative requests that the audit log records: which user, policy or key a
 //! request changes.
 
+use std::collections::BTreeMap;
+
 use serde::{Serialize, Serializer};
 
 /// Names of the recorded parameters, the most important first. The name of a list covers all of its
@@ -57,38 +59,59 @@ const RECORDED: &[&str] = &[
     "acl",
 ];
 
-/// Maximum length of a value. Valid values are shorter, so only values of rejected requests are
-/// truncated.
-const MAX_VALUE: usize = 2048;
-const MAX_TOTAL: usize = 8192;
+/// Bytes that the parameters of a request share equally, after JSON escaping. A list counts as one
+/// parameter.
+const SHARED_BYTES: usize = 8192;
+/// Minimum share of a parameter. The longest valid ARN of a policy fits into it.
+const MIN_SHARE: usize = 768;
+/// Parameters that are recorded for a caller who has not proved an identity, and the share of each.
+const OF_STRANGERS: [&str; 2] = ["RoleArn", "RoleSessionName"];
+const STRANGER_SHARE: usize = 160;
+/// Bytes of JSON around a name and its value: quotes, a colon and a comma.
+const PUNCTUATION: usize = 6;
 
 /// Parameters that identify the target of a request.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AuditParameters(Vec<(String, String)>);
 
 impl AuditParameters {
-    /// Records the most important parameters first, so that a client cannot push them out of the
-    /// record by adding others.
+    /// Gives each parameter its own share of the record, so that a client cannot push it out by
+    /// adding others.
     pub fn new(parameters: &[(String, String)]) -> Self {
-        let rank = |name: &str| {
-            let list = name.split('.').next().unwrap_or(name);
-            RECORDED.iter().position(|known| *known == list)
-        };
-        let mut known: Vec<_> = parameters
-            .iter()
-            .filter_map(|(name, value)| Some((rank(name)?, name, value)))
-            .collect();
-        known.sort_by_key(|(rank, _, _)| *rank);
-        let mut room = MAX_TOTAL;
+        Self::select(parameters, RECORDED, |count| (SHARED_BYTES / count).max(MIN_SHARE))
+    }
+
+    /// Records very little, because anyone can send such a request.
+    pub(crate) fn of_stranger(parameters: &[(String, String)]) -> Self {
+        Self::select(parameters, &OF_STRANGERS, |_| STRANGER_SHARE)
+    }
+
+    /// Records the parameters with these names. `share` gets the number of names that are present.
+    fn select(
+        parameters: &[(String, String)],
+        names: &[&str],
+        share: impl Fn(usize) -> usize,
+    ) -> Self {
+        let mut by_rank: BTreeMap<usize, Vec<_>> = BTreeMap::new();
+        for (name, value) in parameters {
+            let listed = list_of(name).unwrap_or(name);
+            if let Some(rank) = names.iter().position(|known| *known == listed) {
+                by_rank.entry(rank).or_default().push((name, value));
+            }
+        }
         let mut recorded: Vec<(String, String)> = Vec::new();
-        for (_, name, value) in known {
-            let value = shortened(value, MAX_VALUE);
-            let Some(left) = room.checked_sub(name.len() + value.len()) else { break };
-            room = left;
-            match recorded.last_mut() {
-                // A JSON object must not repeat a name.
-                Some((last, values)) if last == name => *values = format!("{values}, {value}"),
-                _ => recorded.push((name.clone(), value.to_owned())),
+        for members in by_rank.values() {
+            let mut room = share(by_rank.len());
+            for &(name, value) in members {
+                let Some(left) = room.checked_sub(name.len() + PUNCTUATION) else { break };
+                let kept = shortened(value, left);
+                room = left - kept.chars().map(escaped_length).sum::<usize>();
+                let mark = if kept.len() < value.len() { "…" } else { "" };
+                match recorded.iter_mut().find(|(known, _)| known == name) {
+                    // A JSON object must not repeat a name.
+                    Some((_, values)) => values.extend([", ", kept, mark]),
+                    None => recorded.push((name.clone(), format!("{kept}{mark}"))),
+                }
             }
         }
         Self(recorded)
@@ -105,9 +128,36 @@ impl Serialize for AuditParameters {
     }
 }
 
-/// Truncates a string to at most `max` bytes without splitting a character.
+/// Returns the list that a parameter belongs to, if its name is valid for a member of that list.
+fn list_of(name: &str) -> Option<&str> {
+    let (list, member) = name.split_once(".member.")?;
+    let field = member.trim_start_matches(|c: char| c.is_ascii_digit());
+    let is_member = matches!(
+        (list, field),
+        ("Tags", ".Key" | ".Value")
+            | ("PolicyArns", ".arn")
+            | ("ClientIDList" | "ThumbprintList" | "TagKeys", "")
+    );
+    is_member.then_some(list)
+}
+
+/// Returns the number of bytes that a character takes in a JSON string.
+fn escaped_length(c: char) -> usize {
+    match c {
+        '"' | '\\' | '\n' | '\r' | '\t' | '\u{8}' | '\u{c}' => 2,
+        '\0'..'\u{20}' => 6,
+        _ => c.len_utf8(),
+    }
+}
+
+/// Truncates a string so that it takes at most `max` bytes after JSON escaping.
 pub(crate) fn shortened(text: &str, max: usize) -> &str {
-    text.get(..text.floor_char_boundary(max)).unwrap_or(text)
+    let mut length = 0;
+    let end = text.char_indices().find(|(_, c)| {
+        length += escaped_length(*c);
+        length > max
+    });
+    end.and_then(|(at, _)| text.get(..at)).unwrap_or(text)
 }
 
 #[cfg(test)]
@@ -150,6 +200,28 @@ mod tests {
         parameters.push(("UserName", "ada"));
         let recorded = recorded(&parameters);
         assert!(recorded.starts_with(r#"{"UserName":"ada","Path":"é"#), "{recorded}");
-        assert!(recorded.len() < MAX_TOTAL + 4096, "{} bytes", recorded.len());
+        assert!(recorded.len() < SHARED_BYTES, "{} bytes", recorded.len());
+    }
+
+    #[test]
+    fn padding_does_not_hide_the_user_or_the_policy() {
+        let long = "x".repeat(8200);
+        let odd = [format!("AccountId.{long}"), "UserName.x".into(), "UserName.member.1".into()];
+        let others =
+            RECORDED.iter().copied().filter(|name| !["UserName", "PolicyArn"].contains(name));
+        let mut parameters: Vec<_> = others.map(|name| (name, long.as_str())).collect();
+        parameters.extend(odd.iter().map(|name| (name.as_str(), long.as_str())));
+        let arn = format!("arn:aws:iam::123456789012:policy{}", "p".repeat(512 + 128));
+        parameters.extend([("UserName", "ada"), ("PolicyArn", &arn)]);
+        let parsed: serde_json::Value = serde_json::from_str(&recorded(&parameters)).expect("JSON");
+        assert_eq!(parsed["UserName"], "ada");
+        assert_eq!(parsed["PolicyArn"], arn);
+    }
+
+    #[test]
+    fn the_limit_applies_to_escaped_bytes() {
+        let long = "\u{1}".repeat(2000);
+        let parameters = ["UserName", "RoleArn", "Path", "Url"].map(|name| (name, long.as_str()));
+        assert!(recorded(&parameters).len() < SHARED_BYTES + 20);
     }
 }

@@ -179,6 +179,14 @@ impl ReadObject {
 
     /// Returns the next bytes, or `None` at the end of the range.
     pub(crate) async fn next(&mut self) -> io::Result<Option<Bytes>> {
+        let next = self.next_decrypted().await;
+        if next.is_err() {
+            self.report_failure().await;
+        }
+        next
+    }
+
+    async fn next_decrypted(&mut self) -> io::Result<Option<Bytes>> {
         loop {
             let Some(opener) = &mut self.opener else { return self.next_stored().await };
             if let Some(bytes) = opener.pull().map_err(damaged)? {
@@ -223,7 +231,6 @@ impl ReadObject {
             };
             self.current = None;
             let Some(left) = self.refreshes.checked_sub(1) else {
-                self.report_failure().await;
                 return Err(failed);
             };
             self.refreshes = left;
@@ -271,6 +278,10 @@ impl ReadObject {
         if pieces.is_empty() {
             return Err(io::Error::other("the OM returned no blocks for the object"));
         }
+        // The pieces were trimmed above, whatever the OM returned. More bytes would exceed the
+        // memory that was reserved for this step.
+        let requested: u64 = pieces.iter().map(|piece| piece.length).sum();
+        assert!(requested <= end - self.position, "a read must end within its step");
         self.current =
             Some(self.shared.blocks.read(pieces, self.ids.next()).await.map_err(io::Error::other)?);
         Ok(())
@@ -293,14 +304,17 @@ impl ReadObject {
     /// Tells the OM that the object could not be read, so that `trioxide admin status` shows it.
     async fn report_failure(&mut self) {
         let request = LookupKey { gave_up: true, ..self.lookup(BlockSelection::None) };
-        let cx = CallContext::local(self.ids.next(), self.shared.config.om_timeout);
+        // Wait only briefly: the read may have failed because the OM does not respond.
+        let cx = CallContext::local(self.ids.next(), self.shared.config.om_timeout / 4);
         // The client gets an error either way.
         let _ = self.shared.om.lookup_key(cx, request).await;
     }
 
     /// Asks the OM for the location of the remaining bytes.
     async fn locate(&mut self, refresh: bool) -> io::Result<()> {
-        let last = self.end.saturating_sub(1);
+        // Only `next_stored` gets here, and only while bytes remain.
+        assert!(self.position < self.end, "a finished read needs no locations");
+        let last = self.end - 1;
         let wanted = match self.opener {
             Some(_) => BlockSelection::Stored(self.position, self.end),
             None => BlockSelection::Range(om_api::ByteRange::Span(self.position, last)),

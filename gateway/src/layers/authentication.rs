@@ -100,7 +100,9 @@ async fn authenticate(
         let home = authenticator.claimed_home(claimed_key, exchange.ids.next()).await;
         Ok(Authentication { home: home.flatten(), ..Authentication::anonymous_requester() })
     } else {
-        authenticator.authenticate(&head, exchange.ids.next()).await
+        authenticator
+            .authenticate(&head, exchange.arrival.client.address, exchange.ids.next())
+            .await
     };
     match authenticated {
         Ok(authentication) => {

@@ -95,6 +95,7 @@ impl Operation for CreateBucket {
         if let Some(location) = &location {
             cx.region().check_location(location)?;
         }
+        let may_repeat = cx.region().allows_repeated_creation(location.as_deref());
         let request = om_api::CreateBucket {
             by: cx.by(),
             bucket: self.bucket.clone(),
@@ -106,6 +107,10 @@ impl Operation for CreateBucket {
             layout: self.layout,
         };
         match cx.om().create_bucket(cx.call(), request).await {
+            Err(CallError::Rejected(CreateBucketRejected::OwnedByYou(_))) if !may_repeat => {
+                Err(S3Error::new(S3ErrorCode::BucketAlreadyOwnedByYou)
+                    .field("BucketName", self.bucket.name().as_str()))
+            }
             // If the owner creates the bucket again, the request succeeds and nothing changes, as
             // in S3's region us-east-1.
             Ok(_) | Err(CallError::Rejected(CreateBucketRejected::OwnedByYou(_))) => {

@@ -62,7 +62,8 @@ impl Operation for PostObject {
         let key = form.key()?;
         cx.key = Some(key.clone());
         let around = cx.authentication.by.context().cloned().unwrap_or_default();
-        let authenticated = shared.authenticator.authenticate_form(&form, cx.ids.next()).await;
+        let authenticated =
+            shared.authenticator.authenticate_form(&form, around.source, cx.ids.next()).await;
         let authentication = match authenticated {
             Ok(authentication) => authentication,
             Err(error) => {

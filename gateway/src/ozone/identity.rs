@@ -92,7 +92,10 @@ impl FrontEnd {
         };
         let is_session = check_token(key.token.as_ref(), session).is_ok();
         match answer.verify(challenge, &key.key).filter(|_| is_session) {
-            Some(end) => Ok((caller(access_key, key), end)),
+            Some(end) => {
+                self.shared.authenticator.take_turn(Some(remote.ip()), access_key, None).await;
+                Ok((caller(access_key, key), end))
+            }
             None => {
                 self.delay(remote.ip(), access_key).await;
                 Err(wrong())
@@ -134,6 +137,7 @@ impl FrontEnd {
     async fn delay(&self, from: IpAddr, access_key: &str) {
         let error = S3Error::new(S3ErrorCode::SignatureDoesNotMatch)
             .field("AWSAccessKeyId", access_key.to_owned());
+        self.shared.authenticator.take_turn(Some(from), access_key, Some(&error)).await;
         self.shared.authenticator.delay_refusal(Some(from), &error).await;
     }
 

@@ -112,6 +112,16 @@ impl ClockMonitor {
         self.trusted.wall_at(steady)
     }
 
+    /// Restarts the waiting time of a jump if another machine disagrees with the wall clock.
+    /// `is_disputed` is called only if there is a jump.
+    pub fn check_dispute(&mut self, steady: SteadyTime, is_disputed: impl FnOnce() -> bool) {
+        if let Some(jump) = &mut self.jump
+            && is_disputed()
+        {
+            jump.since = steady;
+        }
+    }
+
     pub fn observe(&mut self, now: Reading) -> TimeRange {
         if self.trusted.holds(now) {
             self.jump = None;

@@ -89,10 +89,13 @@ impl ReplicaRepair {
             let replication = self.0.config().replication;
             let change = AdoptContainers { replication, containers };
             let adopted = self.0.log().carry_out(change).await?;
-            warn!(
-                adopted,
-                "the log has lost entries; re-created the records of containers that datanodes still hold"
-            );
+            if adopted > 0 {
+                warn!(
+                    adopted,
+                    "the log has lost entries; re-created the records of containers that datanodes \
+                 still hold"
+                );
+            }
         }
         Ok(())
     }

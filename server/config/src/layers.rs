@@ -284,7 +284,7 @@ mod tests {
         .expect("good");
         assert_eq!(config.gateway.s3_addr.port(), 1);
         assert_eq!(config.gateway.region, "b");
-        assert_eq!(config.gateway.max_connections, 7);
+        assert_eq!(config.gateway.max_connections, Some(7));
         assert!(!config.gateway.sigv2);
         assert!(load_text("", &[("TRIOXIDE_GATEWAY_SIGV2", "true")]).expect("good").gateway.sigv2);
     }
@@ -467,7 +467,7 @@ mod tests {
         let ada = "[[user]]\nid = \"ada\"\naccess_key = \"ADAKEY\"\nsecret_key = \"long-enough\"\n\
             email = \"a@b.c\"\n";
         let user = |rest: &str| format!("{ada}[[user]]\n{rest}");
-        for (text, told) in [
+        for (text, wording) in [
             (
                 user("id = \"bob\"\naccess_key = \"ADAKEY\"\nsecret_key = \"long-enough\""),
                 "same access key",
@@ -496,7 +496,7 @@ mod tests {
             ),
         ] {
             let error = load_text(&text, &[]).expect_err("refused").to_string();
-            assert!(error.contains(told), "{text}: {error}");
+            assert!(error.contains(wording), "{text}: {error}");
         }
     }
 
@@ -529,14 +529,14 @@ mod tests {
         assert_eq!(accounts, ["ada", "root"]);
         assert_eq!(wanted.identities[0].users[0].groups, ["staff"]);
         assert_eq!(wanted.identities[1].roles[0].max_session, Some(7200));
-        let told = DesiredState::from_config(&config, Reading::Now)
+        let wording = DesiredState::from_config(&config, Reading::Now)
             .expect_err("there is no such file")
             .to_string();
         assert!(
-            told.starts_with("iam.group \"staff\": inline.own: reading nowhere.json"),
-            "{told}"
+            wording.starts_with("iam.group \"staff\": inline.own: reading nowhere.json"),
+            "{wording}"
         );
-        for (text, told) in [
+        for (text, wording) in [
             (
                 "[[iam.user]]\nname = \"c\"\naccess_key = \"CKEY\"",
                 "iam.user \"c\": access_key and secret_key must be set together",
@@ -562,7 +562,7 @@ mod tests {
             ),
         ] {
             let error = load_text(text, &[]).expect_err("refused").to_string();
-            assert!(error.contains(told), "{text}: {error}");
+            assert!(error.contains(wording), "{text}: {error}");
         }
     }
 

@@ -124,7 +124,8 @@ pub struct GatewaySection {
     pub sigv2: bool,
     /// Accepts customer keys (SSE-C) over plain HTTP, which AWS refuses.
     pub sse_c_over_http: bool,
-    pub max_connections: usize,
+    /// Maximum number of connections; `None` derives it from the memory budget.
+    pub max_connections: Option<usize>,
     /// Maximum number of connections from one client address; `None` means a quarter of
     /// `max_connections`. Does not apply to trusted proxies.
     pub max_connections_per_address: Option<usize>,
@@ -159,7 +160,7 @@ impl Default for GatewaySection {
             trusted_proxies: Vec::new(),
             sigv2: false,
             sse_c_over_http: false,
-            max_connections: 10_000,
+            max_connections: None,
             max_connections_per_address: None,
             keep_alive: Span(std::time::Duration::from_secs(75)),
             idle_timeout: Span(std::time::Duration::from_secs(60)),

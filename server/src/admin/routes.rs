@@ -129,7 +129,7 @@ fn router(has_operations: bool) -> Router<Arc<Admin>> {
     }
     router
         .route("/secret", any(secrets::own))
-        .route("/secret/{user}", any(secrets::of))
+        .route("/secret/{user}", any(secrets::for_user))
         .route("/delegation-token", any(tokens::tokens))
         .route("/admin/v1/status", get(status))
         .route("/admin/v1/om/roles", get(om_roles))
@@ -214,12 +214,10 @@ impl Admin {
         let Operations { authenticator, s3, .. } = self.operations()?;
         let console_uri = SignedUri::from_request(request);
         let uri = console_uri.unwrap_or(&request.uri);
-        let signed = authenticator.signer(&request.method, uri, &request.headers, id).await;
+        let peer = request.extensions.get::<ConnectInfo<Peer>>();
+        let from = peer.map(|ConnectInfo(from)| from.address.ip());
+        let signed = authenticator.signer(&request.method, uri, &request.headers, from, id).await;
         if let Err(refused) = &signed {
-            let from = request
-                .extensions
-                .get::<ConnectInfo<Peer>>()
-                .map(|ConnectInfo(from)| from.address.ip());
             authenticator.delay_refusal(from, refused).await;
         }
         let signer = signed.map_err(|refused| {
@@ -323,30 +321,18 @@ async fn status(State(admin): State<Arc<Admin>>, request: Request) -> Reply {
         problems.extend(
             scm.safe_mode.is_on.then(|| format!("safe mode: {}", scm.safe_mode.reasons.join(", "))),
         );
-        problems.extend(
-            (scm.dead_datanodes > 0).then(|| format!("{} datanodes are dead", scm.dead_datanodes)),
-        );
-        problems.extend(
-            (scm.stale_datanodes > 0)
-                .then(|| format!("{} datanodes do not respond", scm.stale_datanodes)),
-        );
-        problems.extend(
-            (scm.missing > 0).then(|| format!("{} containers have no replica", scm.missing)),
-        );
-        problems.extend((scm.lost_blocks > 0).then(|| {
-            format!(
-                "{} blocks are damaged or missing on every replica: reads of their objects fail",
-                scm.lost_blocks
-            )
-        }));
-        problems.extend(
-            (scm.damaged_blocks > 0)
-                .then(|| format!("{} blocks are damaged on some replica", scm.damaged_blocks)),
-        );
-        problems.extend(
-            (scm.under_replicated > 0)
-                .then(|| format!("{} containers have too few replicas", scm.under_replicated)),
-        );
+        let lost = "damaged or missing on every replica: reads of the affected objects fail";
+        for (count, one, many, problem) in [
+            (u64::from(scm.dead_datanodes), "datanode is", "datanodes are", "dead"),
+            (u64::from(scm.stale_datanodes), "datanode is", "datanodes are", "not responding"),
+            (scm.missing, "container has", "containers have", "no replica"),
+            (scm.lost_blocks, "block is", "blocks are", lost),
+            (scm.damaged_blocks, "block is", "blocks are", "damaged on some replica"),
+            (scm.under_replicated, "container has", "containers have", "too few replicas"),
+        ] {
+            let subject = if count == 1 { one } else { many };
+            problems.extend((count > 0).then(|| format!("{count} {subject} {problem}")));
+        }
     }
     problems.extend(datanodes.iter().flat_map(disk_problems));
     let leader = |views| {
@@ -394,8 +380,8 @@ fn clock_problems(
     let jump = om.and_then(|om| om.clock_jump.as_ref()).map(|jump| {
         format!(
             "the clock jumped and is {}: object locks and lifecycle rules will use the new time in \
-             {} s if the clock does not jump again. If the new time is correct, run `trioxide \
-             admin om confirm-clock` to use it immediately",
+             {} s if the clock does not jump again and all members agree with it. If the new time \
+             is correct, run `trioxide admin om confirm-clock` to use it immediately",
             clocks::describe(jump.ahead_ms),
             jump.trusted_in.0.div_ceil(1000),
         )

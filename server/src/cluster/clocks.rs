@@ -183,6 +183,11 @@ impl Clock for ClusterClock {
         self.own.boot()
     }
 
+    fn is_disputed(&self) -> bool {
+        let now = milliseconds(self.now());
+        self.others().iter().any(|(_, time)| time.abs_diff(now) > TOLERANCE_MS.unsigned_abs())
+    }
+
     fn ahead_ms(&self) -> i64 {
         let own = milliseconds(self.own.now());
         own - agree(own, self.others().into_iter().map(|(_, time)| time))
@@ -257,5 +262,17 @@ mod tests {
         assert_eq!(clock.wrong("this gateway"), [wrong]);
         own.advance(Millis(5_001));
         assert_eq!(clock.now(), START + Millis(305_001), "no other member answered recently");
+    }
+
+    #[tokio::test]
+    async fn a_jump_is_disputed_if_the_only_other_member_disagrees() {
+        const START: Timestamp = Timestamp(1_790_000_000_000);
+        let own = Arc::new(ManualClock::at(START));
+        let clock = ClusterClock::new(Arc::clone(&own) as Arc<dyn Clock>);
+        let other = Member(ManualClock::at(START));
+        clock.read("OM", &Endpoint("om2:1".into()), &other, &SystemEntropy).await;
+        assert!(!clock.is_disputed());
+        own.set(START + Millis(300_000));
+        assert!(clock.is_disputed());
     }
 }

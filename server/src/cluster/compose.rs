@@ -247,7 +247,7 @@ pub(crate) fn gateway_config(
         domains: config.gateway.domains.clone(),
         website_domains: config.gateway.website_domains.clone(),
         cors_origins: config.gateway.cors_origins.clone().unwrap_or_default(),
-        max_connections: config.gateway.max_connections,
+        max_connections: config.gateway.max_connections.unwrap_or(memory.connections),
         max_connections_per_address: config.gateway.max_connections_per_address,
         keep_alive: config.gateway.keep_alive.0,
         idle_timeout: config.gateway.idle_timeout.0,

@@ -29,6 +29,8 @@ pub(crate) struct MemoryPlan {
     pub(crate) uploads: usize,
     /// Responses in flight to clients.
     pub(crate) responses: usize,
+    /// Number of client connections, unless the configuration sets it.
+    pub(crate) connections: usize,
     /// Access log records that wait for delivery.
     pub(crate) access_logs: usize,
     /// Cache of the latest entries of the write-ahead log.
@@ -63,6 +65,9 @@ struct Share {
 
 const UPLOADS: Share = Share { weight: 40, min: 16 * MIB, max: u64::MAX };
 const RESPONSES: Share = Share { weight: 20, min: 8 * MIB, max: u64::MAX };
+/// Buffers and state of one client connection.
+const CONNECTION_BYTES: u64 = 32 << 10;
+const CONNECTIONS: Share = Share { weight: 15, min: 8 * MIB, max: 10_000 * CONNECTION_BYTES };
 const ACCESS_LOGS: Share = Share { weight: 5, min: 4 * MIB, max: 64 * MIB };
 const LOG_CACHE: Share = Share { weight: 5, min: 4 * MIB, max: 64 * MIB };
 const PROPOSALS: Share = Share { weight: 10, min: 4 * MIB, max: 64 * MIB };
@@ -78,6 +83,7 @@ impl Roles {
             Self::All => &[
                 UPLOADS,
                 RESPONSES,
+                CONNECTIONS,
                 ACCESS_LOGS,
                 LOG_CACHE,
                 PROPOSALS,
@@ -88,7 +94,7 @@ impl Roles {
             Self::Om => &[LOG_CACHE, PROPOSALS, OM_TABLES],
             Self::Scm => &[LOG_CACHE, PROPOSALS, SCM_TABLES],
             Self::Datanode => &[LOG_CACHE, PROPOSALS, BLOCK_INDEX],
-            Self::Gateway => &[UPLOADS, RESPONSES, ACCESS_LOGS],
+            Self::Gateway => &[UPLOADS, RESPONSES, CONNECTIONS, ACCESS_LOGS],
         }
     }
 }
@@ -119,6 +125,7 @@ impl MemoryPlan {
         Self {
             uploads: size(UPLOADS),
             responses: size(RESPONSES),
+            connections: size(CONNECTIONS) / CONNECTION_BYTES as usize,
             access_logs: size(ACCESS_LOGS),
             log_cache: bytes(LOG_CACHE),
             proposals: size(PROPOSALS),
@@ -148,6 +155,7 @@ mod tests {
         let sizes =
             [plan.uploads, plan.responses, plan.access_logs, plan.proposals, plan.block_index];
         sizes.iter().map(|size| *size as u64).sum::<u64>()
+            + plan.connections as u64 * CONNECTION_BYTES
             + plan.log_cache
             + of_tables(&plan.om_tables)
             + of_tables(&plan.scm_tables)
@@ -171,5 +179,18 @@ mod tests {
         let (all, gateway) =
             (MemoryPlan::new(512 * MIB, Roles::All), MemoryPlan::new(512 * MIB, Roles::Gateway));
         assert!(gateway.uploads > all.uploads * 3 / 2, "{} and {}", gateway.uploads, all.uploads);
+    }
+
+    #[test]
+    fn the_budget_limits_the_connections_unless_they_are_configured() {
+        let limit = |budget, configured| {
+            let mut config = server_config::Config::default();
+            config.gateway.max_connections = configured;
+            let plan = MemoryPlan::new(budget, Roles::All);
+            crate::cluster::compose::gateway_config(&config, &plan).expect("valid").max_connections
+        };
+        assert_eq!(limit(256 * MIB, None), 540);
+        assert_eq!(limit(4096 * MIB, None), 10_000);
+        assert_eq!(limit(256 * MIB, Some(2000)), 2000);
     }
 }

@@ -54,7 +54,8 @@ pub(super) fn lookup_key(
     cx: CallContext,
     request: LookupKey,
 ) -> Result<ObjectRead, CallError<LookupRejected>> {
-    let state = om.checked(&cx, &request.by).map_err(refused(LookupRejected::Bucket))?;
+    let mut state = om.checked(&cx, &request.by).map_err(refused(LookupRejected::Bucket))?;
+    state.failed_reads += u64::from(request.gave_up);
     let Some(bucket) = state.buckets.get(&at(&request.bucket)) else {
         return reject(LookupRejected::Bucket(BucketRejected::NoSuchBucket));
     };

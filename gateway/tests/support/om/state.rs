@@ -10,6 +10,7 @@ pub struct State {
     pub uploads: BTreeMap<UploadId, Upload>,
     pub request_ids: BTreeSet<RequestId>,
     pub abandoned: u64,
+    pub failed_reads: u64,
     pub(super) next: u64,
 }
 
@@ -22,6 +23,7 @@ impl Default for State {
             uploads: BTreeMap::new(),
             request_ids: BTreeSet::new(),
             abandoned: 0,
+            failed_reads: 0,
             next: 1,
         }
     }

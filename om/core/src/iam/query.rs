@@ -30,10 +30,14 @@ impl<'a> Query<'a> {
     }
 
     /// Checks that the members of all lists are numbered from 1 without gaps, and that none is
-    /// empty. Otherwise, part of a list could be silently ignored.
+    /// empty. Otherwise, part of a list could be silently ignored. Also rejects overlong names.
     pub fn check_lists(&self) -> Result<(), IamError> {
         let mut lists: BTreeMap<&str, BTreeSet<usize>> = BTreeMap::new();
         for (name, value) in self.0 {
+            if name.len() > MAX_NAME {
+                let rule = format!("the name of a parameter must not exceed {MAX_NAME} bytes");
+                return Err(IamError::new(IamErrorCode::ValidationError, rule));
+            }
             for (at, _) in name.match_indices(MEMBER) {
                 let (list, rest) = (&name[..at], &name[at + MEMBER.len()..]);
                 let digits = rest.split('.').next().unwrap_or_default();
@@ -91,13 +95,19 @@ impl<'a> Query<'a> {
                 self.text(&format!("Tags.member.{number}.Value")).unwrap_or_default().to_owned(),
             ))
         };
-        let tags: Vec<_> = self.members("Tags").map(pair).collect::<Result<_, IamError>>()?;
-        super::names::check_tags(&tags, 50)?;
+        // One tag too many is enough to reject the list.
+        let numbers = self.members("Tags").take(MAX_TAGS + 1);
+        let tags: Vec<_> = numbers.map(pair).collect::<Result<_, IamError>>()?;
+        super::names::check_tags(&tags, MAX_TAGS)?;
         Ok(tags)
     }
 }
 
 const MEMBER: &str = ".member.";
+/// Maximum length of a parameter's name, twice that of the longest real one. The time for checking
+/// nested lists grows with the square of the length.
+const MAX_NAME: usize = 128;
+const MAX_TAGS: usize = 50;
 
 fn not_a_list(name: &str) -> IamError {
     let rule =
@@ -168,5 +178,12 @@ mod tests {
         assert_eq!(query.number("N"), Ok(Some(7)));
         assert_eq!(query.text("E"), None);
         assert!(query.required("E").is_err());
+    }
+
+    #[test]
+    fn an_overlong_name_is_rejected() {
+        let check = |name: String| Query(&[(name, "x".to_owned())]).check_lists();
+        assert_eq!(check("ContextEntries.member.1.ContextKeyValues.member.1".into()), Ok(()));
+        assert!(check(format!("A{}", ".member.1".repeat(14_000))).is_err());
     }
 }
