@@ -299,7 +299,11 @@ fn find_disks(
     {
         // Start without the record. It is needed only at the next start, and the disks must be
         // readable even if the data directory has no space.
-        warn!(file = %record.display(), %error, "cannot record which disks are used, will retry at the next start");
+        warn!(
+            file = %record.display(),
+            %error,
+            "cannot record which disks are used, will retry at the next start"
+        );
     }
     Ok(ready)
 }
@@ -345,7 +349,12 @@ fn add(containers: &mut BTreeMap<ContainerId, Arc<Container>>, found: Arc<Contai
     } else {
         (Arc::clone(other), found)
     };
-    warn!(container = %used.id, used = %used.disk.root.display(), ignored = %ignored.disk.root.display(), "found two replicas of a container, using the more complete one");
+    warn!(
+        container = %used.id,
+        used = %used.disk.root.display(),
+        ignored = %ignored.disk.root.display(),
+        "found two replicas of a container, using the more complete one"
+    );
     // Remove the ignored replica from its disk's list of changed containers. A flush looks up the
     // containers in this list by id, so it would find the active replica instead.
     ignored.disk.dirty.lock().remove(&ignored.id);
@@ -399,7 +408,13 @@ fn open_containers(
                 row.blocks
             )));
         }
-        error!(%container, path = %path.display(), blocks = row.blocks, "container file is missing. Fetching its blocks from other replicas; if there are none, stop the datanode and move the file back");
+        error!(
+            %container,
+            path = %path.display(),
+            blocks = row.blocks,
+            "container file is missing. Fetching its blocks from other replicas; if there are \
+             none, stop the datanode and move the file back"
+        );
         found.push(Container::without_file(disk, container, row)?);
     }
     Ok(found)
@@ -457,7 +472,11 @@ fn open_container(
             if lost_data == LostData::Refuse {
                 return Err(DiskError::Failed(why));
             }
-            error!(container = %id, %why, "container file is truncated, marked its incomplete blocks as damaged");
+            error!(
+                container = %id,
+                %why,
+                "container file is truncated, marked its incomplete blocks as damaged"
+            );
             container.mark_cut_off(length)?;
         }
         return Ok(Some(container));
@@ -470,7 +489,11 @@ fn open_container(
         if length <= FIRST_RECORD_AT {
             remove(disk, &path)?;
         } else {
-            error!(container = %id, "container file has no readable header and no rows in the index, renaming it to .unreadable");
+            error!(
+                container = %id,
+                "container file has no readable header and no rows in the index, renaming it to \
+                 .unreadable"
+            );
             let aside = path.with_extension("unreadable");
             fs::rename(&path, &aside)
                 .map_err(|error| disk.fails("renaming a container's file", &error))?;

@@ -35,11 +35,17 @@ pub(crate) fn refuse(shared: &Shared, remote: SocketAddr, refusal: Refusal<'_>) 
         bytes_out: if method == "HEAD" { 0 } else { xml.len() as u64 },
         ..AuditRecord::default()
     };
-    metrics::counter!("gateway_requests_total", "operation" => "none", "outcome" => error.code().as_str()).increment(1);
+    metrics::counter!(
+        "gateway_requests_total",
+        "operation" => "none",
+        "outcome" => error.code().as_str()
+    )
+    .increment(1);
     shared.audit.record(record.to_line());
     let head = format!(
-        "HTTP/1.1 {}\r\nserver: Trioxide\r\nx-amz-request-id: {request_id}\r\nx-amz-id-2: {}\r\ncontent-type: application/xml\r\n\
-         content-length: {}\r\nconnection: close\r\ndate: {}\r\n\r\n",
+        "HTTP/1.1 {}\r\nserver: Trioxide\r\nx-amz-request-id: {request_id}\r\nx-amz-id-2: {}\r\n\
+         content-type: application/xml\r\ncontent-length: {}\r\nconnection: close\r\n\
+         date: {}\r\n\r\n",
         error.status(),
         shared.host_id,
         xml.len(),

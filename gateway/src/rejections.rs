@@ -53,23 +53,28 @@ pub(crate) fn precondition_failed(which: Option<Precondition>) -> S3Error {
 pub(crate) fn path_conflict(conflict: PathConflict) -> S3Error {
     S3Error::invalid_request(match conflict {
         PathConflict::IsDirectory => {
-            "There is a directory with this name. In a bucket with the file system layout, a directory cannot have content, and a file cannot replace it."
+            "There is a directory with this name. In a bucket with the file system layout, a \
+             directory cannot have content, and a file cannot replace it."
         }
         PathConflict::BelowFile => {
-            "One of the key's parent directories is a file. In a bucket with the file system layout, only directories can contain other objects."
+            "One of the key's parent directories is a file. In a bucket with the file system \
+             layout, only directories can contain other objects."
         }
         PathConflict::IsFile => {
-            "The key ends in a slash, but there is a file with this name. In a bucket with the file system layout, a name cannot be both a file and a directory."
+            "The key ends in a slash, but there is a file with this name. In a bucket with the \
+             file system layout, a name cannot be both a file and a directory."
         }
         PathConflict::InvalidPath => {
-            "In a bucket with the file system layout, a key cannot begin with a slash, contain two slashes in a row, or have . or .. as a component"
+            "In a bucket with the file system layout, a key cannot begin with a slash, contain two \
+             slashes in a row, or have . or .. as a component"
         }
         PathConflict::IntoItself => "A directory cannot be moved into itself.",
         PathConflict::ParentMissing => {
             "The parent directory of the new name does not exist. Create it first."
         }
         PathConflict::TooLong => {
-            "The new name is too long: objects in the directory could have keys longer than 1,024 bytes."
+            "The new name is too long: objects in the directory could have keys longer than 1,024 \
+             bytes."
         }
     })
 }

@@ -11,13 +11,13 @@ const MAX_CACHED: usize = 10_000;
 
 /// Properties that a client chose when it created the upload.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct UploadFacts {
+pub(crate) struct UploadProperties {
     pub(crate) checksum: Option<(ChecksumAlgorithm, ChecksumType)>,
     pub(crate) encryption: Option<EncryptionInfo>,
 }
 
 #[derive(Debug)]
-pub(crate) struct UploadCache(Cache<UploadId, UploadFacts>);
+pub(crate) struct UploadCache(Cache<UploadId, UploadProperties>);
 
 impl Default for UploadCache {
     fn default() -> Self {
@@ -26,12 +26,12 @@ impl Default for UploadCache {
 }
 
 impl UploadCache {
-    pub(crate) fn get(&self, upload: UploadId) -> Option<UploadFacts> {
+    pub(crate) fn get(&self, upload: UploadId) -> Option<UploadProperties> {
         self.0.get(&upload)
     }
 
-    pub(crate) fn put(&self, upload: UploadId, facts: UploadFacts) {
-        self.0.insert(upload, facts);
+    pub(crate) fn put(&self, upload: UploadId, properties: UploadProperties) {
+        self.0.insert(upload, properties);
     }
 
     pub(crate) fn forget(&self, upload: UploadId) {

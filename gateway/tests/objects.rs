@@ -263,7 +263,8 @@ async fn deleting_is_idempotent_and_one_request_can_delete_many_keys() {
     }
     assert_eq!(client.send("DELETE", "/bucket/a", &[], "").await.status, 204);
     assert_eq!(client.send("DELETE", "/bucket/a", &[], "").await.status, 204);
-    let body = "<Delete><Object><Key>b&amp;c</Key><VersionId>null</VersionId></Object><Object><Key>none</Key></Object></Delete>";
+    let body = "<Delete><Object><Key>b&amp;c</Key><VersionId>null</VersionId></Object><Object>\
+        <Key>none</Key></Object></Delete>";
     let bare = client.send("POST", "/bucket?delete", &[], body).await;
     assert_eq!(bare.error(), (400, "InvalidRequest".into()));
     let md5 = gateway_core::encoding::base64_encode(&{

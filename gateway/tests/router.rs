@@ -305,8 +305,9 @@ async fn the_limits_layer_refuses_large_heads_and_unclear_framing() {
 
 #[tokio::test]
 async fn the_cors_layer_lets_an_allowed_origin_read_every_response() {
-    const RULES: &str = "<CORSConfiguration><CORSRule><AllowedOrigin>http://a.example</AllowedOrigin>\
-                         <AllowedMethod>GET</AllowedMethod></CORSRule></CORSConfiguration>";
+    const RULES: &str = "<CORSConfiguration><CORSRule>\
+        <AllowedOrigin>http://a.example</AllowedOrigin><AllowedMethod>GET</AllowedMethod>\
+        </CORSRule></CORSConfiguration>";
     let application = Application::with_bucket().await;
     let set = application
         .send("PUT", "/bucket?cors", &[("x-amz-checksum-crc32", "ktiheQ==")], RULES)

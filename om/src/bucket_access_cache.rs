@@ -47,7 +47,11 @@ impl BucketAccessCache {
         }
         let rules = Arc::new(BucketAccessRules::load(tables, bucket)?);
         if let Some(error) = rules.unreadable() {
-            tracing::error!(bucket = %bucket.name, %error, "cannot read the bucket's policy; access is denied until the policy is replaced");
+            tracing::error!(
+                bucket = %bucket.name,
+                %error,
+                "cannot read the bucket's policy; access is denied until the policy is replaced"
+            );
         }
         self.cached.insert(bucket.id, Arc::clone(&rules));
         Ok(rules)

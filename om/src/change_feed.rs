@@ -95,6 +95,9 @@ impl ChangeFeed {
             feed.after = before;
         }
         for (index, changes) in feed.pending.drain(..) {
+            // A member applies entries in log order. `page` relies on this for its binary search.
+            let newest = feed.entries.back().map(|(newest, _)| *newest);
+            assert!(newest <= Some(index), "the changes of {index} are out of order");
             feed.bytes += changes.size();
             feed.entries.push_back((index, changes));
         }
@@ -146,6 +149,9 @@ impl Feed {
             self.bytes -= changes.size();
             self.after = index;
         }
+        // An entry has the same size when it is added and when it is removed. Leftover bytes would
+        // permanently reduce the capacity of the feed.
+        assert!(!self.entries.is_empty() || self.bytes == 0, "an empty feed must use no memory");
         if self.limit == 0 {
             self.after = self.last;
         }

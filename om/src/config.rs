@@ -222,7 +222,8 @@ impl Config {
             return wrong(
                 "notifications",
                 &format!(
-                    "{name:?} is not a valid name: use 1 to 64 letters, digits, hyphens and underscores"
+                    "{name:?} is not a valid name: use 1 to 64 letters, digits, hyphens and \
+                     underscores"
                 ),
             );
         }

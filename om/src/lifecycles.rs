@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bucket_config::LifecycleConfiguration;
 use bucket_config::lifecycle::{Day, Expiry, StaleUpload};
 use om_api as api;
-use om_core::lifecycle::facts;
+use om_core::lifecycle::properties;
 use om_core::namespace;
 use om_core::rows::{BucketRow, KeyRow};
 use quick_cache::sync::Cache;
@@ -60,10 +60,10 @@ impl Lifecycles {
 impl Rules {
     /// Returns when an object expires. S3 reports this only for the current version.
     pub(crate) fn end_of_object(&self, key: &ObjectKey, row: &KeyRow) -> Option<api::LifecycleEnd> {
-        let facts = facts(key.as_str(), &row.head, &row.body.attributes.tags);
+        let properties = properties(key.as_str(), &row.head, &row.body.attributes.tags);
         let is_current = row.head.noncurrent.is_none();
         is_current
-            .then(|| self.0.expiry(facts, row.head.modified, Day::Calendar))
+            .then(|| self.0.expiry(properties, row.head.modified, Day::Calendar))
             .flatten()
             .map(show)
     }

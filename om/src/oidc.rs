@@ -310,13 +310,13 @@ mod tests {
 
     use super::*;
 
-    fn of(claims: &str) -> Result<WebIdentity, IamError> {
+    fn from_claims(claims: &str) -> Result<WebIdentity, IamError> {
         identity("https://idp.example/realm/", serde_json::from_str(claims).expect("json"))
     }
 
     #[test]
     fn claims_become_condition_keys_of_their_issuer() {
-        let who = of(
+        let who = from_claims(
             r#"{"sub":"ada","aud":["store","other"],"groups":["a","b"],"https://aws.amazon.com/tags":{"principal_tags":{"team":["x"]}}}"#,
         );
         let who = who.expect("an identity");
@@ -325,8 +325,8 @@ mod tests {
         assert!(keys.contains(&("idp.example/realm:sub".into(), vec!["ada".into()])));
         assert!(keys.contains(&("idp.example/realm:groups".into(), vec!["a".into(), "b".into()])));
         assert_eq!(who.tags(), [("team".to_owned(), "x".to_owned())]);
-        assert!(of(r#"{"aud":"store"}"#).is_err());
-        assert!(of(r#"{"sub":""}"#).is_err());
+        assert!(from_claims(r#"{"aud":"store"}"#).is_err());
+        assert!(from_claims(r#"{"sub":""}"#).is_err());
     }
 
     const ISSUER: &str = "https://idp.example/realm";

@@ -80,7 +80,10 @@ fn of_cat() -> AclTarget {
 }
 
 fn denied<T>(outcome: &Result<T, CallError<impl std::fmt::Debug>>) -> bool {
-    matches!(outcome, Err(CallError::Rejected(why)) if format!("{why:?}").contains("Denied(AccessDenied)"))
+    matches!(
+        outcome,
+        Err(CallError::Rejected(why)) if format!("{why:?}").contains("Denied(AccessDenied)")
+    )
 }
 
 #[tokio::test(flavor = "multi_thread")]

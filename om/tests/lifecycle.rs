@@ -337,17 +337,17 @@ async fn clients_see_when_an_object_expires() {
         [expiring("logs/", 3), LifecycleRule { id: "tagged".into(), scope, ..expiring("", 1) }],
     )
     .await;
-    let told = |ends: Option<LifecycleEnd>| ends.map(|ends| (ends.rule, ends.at));
+    let rule_and_time = |ends: Option<LifecycleEnd>| ends.map(|ends| (ends.rule, ends.at));
     let by_prefix = Some(("rule of logs/".to_owned(), midnight_behind(3)));
     let by_tag = Some(("tagged".to_owned(), midnight_behind(1)));
 
-    assert_eq!(told(node.put(&ada, "photos", "logs/a", 10).await.ends), by_prefix);
+    assert_eq!(rule_and_time(node.put(&ada, "photos", "logs/a", 10).await.ends), by_prefix);
     assert_eq!(
-        told(node.look_up(&ada, "photos", "logs/a").await.expect("it exists").info.ends),
+        rule_and_time(node.look_up(&ada, "photos", "logs/a").await.expect("it exists").info.ends),
         by_prefix
     );
     assert_eq!(
-        told(node.look_up(&ada, "photos", "plain").await.expect("it exists").info.ends),
+        rule_and_time(node.look_up(&ada, "photos", "plain").await.expect("it exists").info.ends),
         None
     );
 
@@ -355,7 +355,10 @@ async fn clients_see_when_an_object_expires() {
         ObjectAttributes { tags: vec![("k".into(), "v".into())], ..ObjectAttributes::default() };
     let opened = node.open(&ada, "photos", "tagged").await;
     let commit = CommitKey { attributes, ..commit(&ada, &opened, "photos", "tagged", 10) };
-    assert_eq!(told(node.om.commit_key(cx(), commit).await.expect("a good commit").ends), by_tag);
+    assert_eq!(
+        rule_and_time(node.om.commit_key(cx(), commit).await.expect("a good commit").ends),
+        by_tag
+    );
     let copy = |tags| CopyKey {
         by: ada.clone(),
         source_bucket: bucket("photos"),
@@ -375,11 +378,11 @@ async fn clients_see_when_an_object_expires() {
         website_redirect: None,
     };
     assert_eq!(
-        told(node.om.copy_key(cx(), copy(None)).await.expect("it exists").committed.ends),
+        rule_and_time(node.om.copy_key(cx(), copy(None)).await.expect("it exists").committed.ends),
         by_tag
     );
     assert_eq!(
-        told(
+        rule_and_time(
             node.om.copy_key(cx(), copy(Some(Vec::new()))).await.expect("it exists").committed.ends
         ),
         None
@@ -398,7 +401,7 @@ async fn clients_see_when_an_object_expires() {
         condition: WriteCondition::Always,
     };
     assert_eq!(
-        told(node.om.complete_upload(cx(), complete).await.expect("the part exists").ends),
+        rule_and_time(node.om.complete_upload(cx(), complete).await.expect("the part exists").ends),
         by_prefix
     );
 
@@ -412,13 +415,13 @@ async fn clients_see_when_an_object_expires() {
     };
     node.om.update_version(cx(), untag).await.expect("it exists");
     assert_eq!(
-        told(node.look_up(&ada, "photos", "tagged").await.expect("it exists").info.ends),
+        rule_and_time(node.look_up(&ada, "photos", "tagged").await.expect("it exists").info.ends),
         None
     );
     set_rules(&node, &ada, [expiring("logs/", 4)]).await;
     let four = Some(("rule of logs/".to_owned(), midnight_behind(4)));
     assert_eq!(
-        told(node.look_up(&ada, "photos", "logs/a").await.expect("it exists").info.ends),
+        rule_and_time(node.look_up(&ada, "photos", "logs/a").await.expect("it exists").info.ends),
         four
     );
     let change = ConfigChange::Delete(ConfigKind::Lifecycle);
@@ -430,7 +433,7 @@ async fn clients_see_when_an_object_expires() {
         .await
         .expect("may be set");
     assert_eq!(
-        told(node.look_up(&ada, "photos", "logs/a").await.expect("it exists").info.ends),
+        rule_and_time(node.look_up(&ada, "photos", "logs/a").await.expect("it exists").info.ends),
         None
     );
     node.stop().await;

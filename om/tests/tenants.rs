@@ -48,9 +48,11 @@ async fn an_access_key_determines_the_volume_of_its_account() {
     // Try to change the volume, as a changed configuration would.
     let elsewhere = EnsureUser { volume: Some(VolumeName::s3v()), ..wanted("red", "long-enough") };
     let refused = node.om.ensure_user(cx(), elsewhere).await;
-    assert!(
-        matches!(refused, Err(CallError::Rejected(EnsureUserRejected::VolumeFixed(volume))) if volume.as_str() == "red")
-    );
+    assert!(matches!(
+        refused,
+        Err(CallError::Rejected(EnsureUserRejected::VolumeFixed(volume)))
+                if volume.as_str() == "red"
+    ));
     let numbered = EnsureUser {
         volume: VolumeName::parse("123456789012").ok(),
         ..wanted("blue", "long-enough")

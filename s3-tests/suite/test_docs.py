@@ -3,8 +3,8 @@
 Each page is one shell session: its `sh` blocks run in order, against a server or cluster that the
 test starts. Only addresses, paths below /mnt and example ids are replaced. Commands that would
 change the machine (`sudo …`) install into a temporary directory instead. `toml` blocks must be
-valid configurations. Blocks marked `text` are not run: they show output or need something from
-outside, such as a DNS name.
+valid configurations. `make` only checks that its targets exist. Commands in any other block must be
+listed in `test_docs_coverage.py`, with the reason why they are not run.
 """
 
 import os
@@ -19,12 +19,16 @@ from cluster import Cluster
 from conftest import keys_of
 from harness.clients import boto, environment
 from harness.pages import blocks
-from harness.server import ALICE, ROOT, ROOT_KEYS, binary
+from harness.server import ALICE, ROOT, ROOT_KEYS, OzoneServer, binary
 from support import refused
 
 PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
 SERVER = "http://127.0.0.1:9878"
 REQUEST_ID = "3F0C2A6E9D1B4C57"
+
+# Blocks with these beginnings have their own tests. So does everything after `make cluster`.
+SELFTEST, FS = "trioxide selftest", "trioxide fs --config"
+CLUSTER_PAGES = ("hacking", "getting-started")
 
 # Stubs for commands that would modify the machine. They check their arguments.
 SHELL = """
@@ -85,22 +89,51 @@ def run(script, folder, env):
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: page.stem)
 def test_the_commands_of_a_page_work_as_printed(page, new_server, folder):
-    script = "\n".join(blocks(page, "sh"))
-    if page.stem == "getting-started":
+    script = "\n".join(text for text in blocks(page, "sh") if not text.startswith((SELFTEST, FS)))
+    if page.stem in CLUSTER_PAGES:
         script = script.partition("make cluster")[0]
     if not script:
-        pytest.skip("the page has no commands")
+        pytest.skip("the page has no commands for a single server")
     server = new_server().start().wait_ready()
     env = environment(server.endpoint, ROOT_KEYS) | {"TRIOXIDE_ENDPOINT": server.admin}
     boto(server.endpoint, ROOT_KEYS).create_bucket(Bucket="photos") if page.stem == "operations" else None
-    with refused("NoSuchBucket") as caught:
-        boto(server.endpoint, ROOT_KEYS).list_objects_v2(Bucket="not-there")
+    with refused("SignatureDoesNotMatch") as caught:
+        boto(server.endpoint, (ROOT_KEYS[0], "a-wrong-secret")).list_buckets()
     script = script.replace(SERVER, server.endpoint).replace("127.0.0.1:9878", server.endpoint.removeprefix("http://"))
     script = script.replace(REQUEST_ID, caught.value.response["ResponseMetadata"]["RequestId"])
     if "/mnt/" in script or "data/raft" in script:
         script = script.replace("/mnt/", f"{folder}/mnt/").replace("data/raft", str(stopped(new_server, folder) / "raft"))
     (folder / "trioxide.toml").write_text("")
     run(script, folder, env)
+
+
+def blocks_starting_with(beginning):
+    found = [text for page in PAGES for text in blocks(page, "sh") if text.startswith(beginning)]
+    assert found, beginning
+    return found
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("command", blocks_starting_with(SELFTEST), ids=str.strip)
+def test_the_selftest_works_as_printed(command, folder):
+    command = re.sub(r"--data \S+", f"--data {folder}", command.strip())
+    # The verdict depends on this machine. Exit code 1 means that the test has found a problem.
+    output = run(f"{command} || (($? == 1))", folder, {})
+    assert f"Self-test of {folder}" in output
+
+
+def test_a_cluster_name_works_as_printed(folder):
+    server = OzoneServer(folder / "backup")
+    try:
+        server.start().wait_ready()
+        s3 = boto(server.endpoint, ROOT_KEYS)
+        s3.create_bucket(Bucket="reports")
+        s3.put_object(Bucket="reports", Key="january", Body=b"1")
+        (folder / "clusters.toml").write_text(f'[ozone.clusters.backup]\noms = ["{server.rpc}"]\n')
+        for command in blocks_starting_with(FS):
+            assert "january" in run(command, folder, environment(server.endpoint, ROOT_KEYS))
+    finally:
+        server.kill()
 
 
 def stopped(new_server, folder):
@@ -119,9 +152,12 @@ def stopped(new_server, folder):
 @pytest.mark.cluster
 @pytest.mark.timeout(300)
 @pytest.mark.xdist_group("cluster")
-def test_the_cluster_commands_in_getting_started_work_as_printed(folder):
-    script = "\n".join(blocks(ROOT / "docs/getting-started.md", "sh")).partition("make cluster\n")[2]
-    assert "wipe" in script
+def test_the_cluster_commands_work_as_printed(folder):
+    hacking, script = (
+        "\n".join(blocks(ROOT / f"docs/{name}.md", "sh")).partition("make cluster\n")[2]
+        for name in CLUSTER_PAGES
+    )
+    assert "pipelines" in hacking and "wipe" in script
     cluster = Cluster(folder / "cluster", binary())
     wrapper = folder / "deploy/cluster/cluster.py"
     wrapper.parent.mkdir()
@@ -130,7 +166,8 @@ def test_the_cluster_commands_in_getting_started_work_as_printed(folder):
     try:
         # The guide kills a process before it runs `status`, so `status` fails.
         script = script.replace("cluster.py status", "cluster.py status || true")
-        run("deploy/cluster/cluster.py up\n" + script, folder, environment("", ("", "")))
+        run("deploy/cluster/cluster.py up\n" + hacking, folder, environment("", ("", "")))
+        run(script, folder, environment("", ("", "")))
     finally:
         cluster.kill(*cluster.names())
 

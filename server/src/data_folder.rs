@@ -57,7 +57,8 @@ impl DataFolder {
         };
         let (data, disk) = (self.path.display(), disk.display());
         let why = format!(
-            "{disk}: the disk contains blocks of a server whose data directory is missing; {data} contains no data"
+            "{disk}: the disk contains blocks of a server whose data directory is missing; {data} \
+             contains no data"
         );
         Err(format!(
             "{why}. Mount or restore that directory; to start with an empty store, empty the disk"
@@ -78,7 +79,8 @@ impl DataFolder {
 
 fn lost_key(key: &Path) -> String {
     format!(
-        "{} is missing. It decrypts the stored S3 secrets and encrypted objects: restore it from your backup",
+        "{} is missing. It decrypts the stored S3 secrets and encrypted objects: restore it from \
+         your backup",
         key.display()
     )
 }

@@ -11,7 +11,7 @@ use metrics_exporter_prometheus::PrometheusHandle;
 use raft_node::RaftHost;
 use runtime::{Clock, Entropy, Shutdown, SystemClock, SystemEntropy};
 use server_config::Config;
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::signal::unix::SignalKind;
 use tokio::sync::watch;
 use tracing::{error, info, warn};
 
@@ -79,7 +79,7 @@ where
         let (shutdown, faults) = (parts.shutdown.clone(), parts.faults.clone());
         let stopper = shutdown.clone();
         tokio::spawn(async move {
-            stop_asked_for().await;
+            runtime::wait_for_signal(&[SignalKind::terminate(), SignalKind::interrupt()]).await;
             info!("stopping");
             stopper.start();
         });
@@ -87,7 +87,9 @@ where
         // Run the work in its own task, so that after a fault the process can exit without waiting
         // for it.
         let outcome = tokio::select! {
-            outcome = tokio::spawn(work(config, parts)) => outcome.unwrap_or_else(|panic| Err(panic.into())),
+            outcome = tokio::spawn(work(config, parts)) => {
+                outcome.unwrap_or_else(|panic| Err(panic.into()))
+            }
             fault = faults.first() => return end_at_once(&fault),
         };
         shutdown.start();
@@ -129,19 +131,6 @@ pub(crate) fn block_on(work: impl Future<Output = ExitCode>) -> ExitCode {
             eprintln!("trioxide: cannot start the async runtime: {error}");
             ExitCode::FAILURE
         }
-    }
-}
-
-async fn stop_asked_for() {
-    let (terminate, interrupt) = (signal(SignalKind::terminate()), signal(SignalKind::interrupt()));
-    match (terminate, interrupt) {
-        (Ok(mut terminate), Ok(mut interrupt)) => {
-            tokio::select! {
-                _ = terminate.recv() => {}
-                _ = interrupt.recv() => {}
-            }
-        }
-        _ => std::future::pending().await,
     }
 }
 

@@ -54,7 +54,8 @@ fn wal(dir: &Path, yes: bool, accept_loss: bool) -> Result<String, Failed> {
         };
         writeln!(
             text,
-            "{group} lost entries up to {last} that this member had acknowledged; the member {votes}"
+            "{group} lost entries up to {last} that this member had acknowledged; the member \
+             {votes}"
         )?;
     }
     match &found.kept_in {
@@ -84,12 +85,14 @@ fn why_not_cut(dir: &Path) -> Result<Option<String>, Failed> {
         )
     } else {
         format!(
-            "Move {log} away and start it: the datanode keeps its blocks, and fetches the missing ones"
+            "Move {log} away and start it: the datanode keeps its blocks, and fetches the \
+             missing ones"
         )
     };
     Ok(Some(format!(
-        "{log} belongs to a member of a cluster, which must not run with an incomplete log. {instead}. Only if there are no \
-         other members, or too few of them to elect a leader, add --accept-loss. Log entries that no other member has are then lost"
+        "{log} belongs to a member of a cluster, which must not run with an incomplete log. \
+         {instead}. Only if there are no other members, or too few of them to elect a leader, add \
+         --accept-loss. Log entries that no other member has are then lost"
     )))
 }
 
@@ -112,7 +115,8 @@ fn index(disk: &Path, yes: bool) -> Result<String, Failed> {
     for container in &rebuilt.lacking {
         writeln!(
             text,
-            "{container} has damaged records, so blocks may be missing; a cluster restores them from other replicas"
+            "{container} has damaged records, so blocks may be missing; a cluster restores them \
+             from other replicas"
         )?;
     }
     for path in &rebuilt.unreadable {

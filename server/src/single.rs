@@ -108,7 +108,8 @@ pub(crate) async fn run(config: Config, parts: Parts) -> Result<(), Failed> {
     )?;
     roles.spawn_until(group_metrics::watch("om", om_group.clone(), 1));
     compose::until_leading(&om_group, READY_WITHIN).await?;
-    let welcome = Welcome::new(&config, s3_at, console_at, data);
+    let region = gateway_config.region.clone();
+    let welcome = Welcome::new(&config, &region, s3_at, console_at, data);
     let mut rest = bootstrap::PendingConfig::all(wanted).with_welcome(welcome);
     if let Some(wrong) = rest.ensure(om.as_ref(), entropy.as_ref()).await.into_iter().next() {
         return Err(wrong.into());
@@ -159,16 +160,23 @@ pub(crate) async fn run(config: Config, parts: Parts) -> Result<(), Failed> {
             audit,
         }),
     });
-    console::start(console, &config, s3_at, &gateway, &admin, &shutdown);
+    console::start(console, &config, &region, s3_at, &gateway, &admin, &shutdown);
     ready.set(true);
-    info!(s3 = %s3_at, admin = %admin_listener.tcp.local_addr()?, data = %data.display(), "serving");
+    info!(
+        s3 = %s3_at,
+        admin = %admin_listener.tcp.local_addr()?,
+        data = %data.display(),
+        "serving"
+    );
     if let Some(welcome) = welcome {
         welcome.print_in_terminal();
     }
 
     let outcome = tokio::select! {
         served = gateway.serve(s3.tcp) => served.map_err(Failed::from),
-        served = admin::serve(admin_listener, admin, shutdown.clone()) => served.map_err(Failed::from),
+        served = admin::serve(admin_listener, admin, shutdown.clone()) => {
+            served.map_err(Failed::from)
+        }
     };
     ready.end();
     stages.stop().await;

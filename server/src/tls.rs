@@ -127,7 +127,7 @@ async fn watch_files(
     name: &'static str,
     clock: Arc<dyn Clock>,
 ) {
-    let mut complaints = AlertThrottle::default();
+    let mut alerts = AlertThrottle::default();
     loop {
         let now = clock.now();
         metrics::gauge!("tls_certificate_expires_timestamp_seconds", "listener" => name)
@@ -152,7 +152,7 @@ async fn watch_files(
         } else {
             0.0
         });
-        if let Some(fault) = complaints.due(found) {
+        if let Some(fault) = alerts.due(found) {
             warn!(listener = name, "{fault}");
         }
         tokio::time::sleep(CHECK_INTERVAL).await;
@@ -197,7 +197,11 @@ impl AlertThrottle {
             self.0 = None;
             return None;
         };
-        if self.0.as_ref().is_some_and(|(told, at)| *told == fault && at.elapsed() < REPEAT_AFTER) {
+        if self
+            .0
+            .as_ref()
+            .is_some_and(|(reported, at)| *reported == fault && at.elapsed() < REPEAT_AFTER)
+        {
             return None;
         }
         self.0 = Some((fault.clone(), Instant::now()));
@@ -212,11 +216,11 @@ mod tests {
     #[test]
     fn a_fault_is_logged_once_until_it_changes() {
         let fault = |text: &str| Some(text.to_owned());
-        let mut complaints = AlertThrottle::default();
-        let told: Vec<_> = [fault("a"), fault("a"), fault("b"), None, fault("b")]
-            .map(|found| complaints.due(found))
+        let mut alerts = AlertThrottle::default();
+        let reported: Vec<_> = [fault("a"), fault("a"), fault("b"), None, fault("b")]
+            .map(|found| alerts.due(found))
             .into();
-        assert_eq!(told, [fault("a"), None, fault("b"), None, fault("b")]);
+        assert_eq!(reported, [fault("a"), None, fault("b"), None, fault("b")]);
     }
 
     #[test]

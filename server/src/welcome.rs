@@ -48,11 +48,11 @@ impl Welcome {
     /// `s3` and `console` are the addresses of listeners.
     pub(crate) fn new(
         config: &Config,
+        region: &gateway::Region,
         s3: SocketAddr,
         console: Option<SocketAddr>,
         data: &Path,
     ) -> Self {
-        let region = gateway::Region::parse(&config.gateway.region).unwrap_or_default();
         Self {
             s3: url(s3, config.gateway.tls.cert_file.is_some()),
             console: console.map(|listener| {
@@ -133,6 +133,7 @@ mod tests {
         let console = console.map(|listener| listener.parse().expect("an address"));
         Welcome::new(
             &Config::default(),
+            &gateway::Region::default(),
             s3.parse().expect("an address"),
             console,
             Path::new("/srv/data"),

@@ -1,5 +1,11 @@
 //! Access settings of a bucket: its policy, its ACL, its public access block, and its object
 //! ownership setting.
+//!
+//! Specification:
+//! - <https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketPolicy.html>
+//! - <https://docs.aws.amazon.com/AmazonS3/latest/userguide/acl-overview.html>
+//! - <https://docs.aws.amazon.com/AmazonS3/latest/userguide/access-control-block-public-access.html>
+//! - <https://docs.aws.amazon.com/AmazonS3/latest/userguide/about-object-ownership.html>
 
 use minicbor::{Decode, Encode};
 use types::Acl;

@@ -1,4 +1,8 @@
 //! Cross-origin resource sharing (CORS): which websites may access the bucket from a browser.
+//!
+//! Specification:
+//! - <https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketCors.html>
+//! - <https://docs.aws.amazon.com/AmazonS3/latest/API/API_CORSRule.html>
 
 use minicbor::{Decode, Encode};
 
@@ -96,7 +100,8 @@ impl CorsRule {
         }
         if let Some(header) = self.expose_headers.iter().find(|header| header.contains('*')) {
             return Err(Invalid::request(format!(
-                "ExposeHeader \"{header}\" contains wildcard. We currently do not support wildcard for ExposeHeader."
+                "ExposeHeader \"{header}\" contains wildcard. We currently do not support wildcard \
+                 for ExposeHeader."
             )));
         }
         Ok(())

@@ -1,4 +1,7 @@
 //! Default encryption for new objects, which applies if a request does not specify any.
+//!
+//! Specification:
+//! - <https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketEncryption.html>
 
 use minicbor::{Decode, Encode};
 
@@ -47,7 +50,8 @@ impl EncryptionConfiguration {
     pub(crate) fn check(&self) -> Result<(), Invalid> {
         if self.algorithm != SseAlgorithm::Kms && self.kms_key.is_some() {
             return Err(Invalid::argument(
-                "a KMSMasterKeyID is not applicable if the default sse algorithm is not aws:kms or aws:kms:dsse",
+                "a KMSMasterKeyID is not applicable if the default sse algorithm is not aws:kms or \
+                 aws:kms:dsse",
             ));
         }
         if self.kms_key.as_ref().is_some_and(String::is_empty) {

@@ -1,4 +1,7 @@
 //! Destination of a bucket's access log.
+//!
+//! Specification:
+//! - <https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketLogging.html>
 
 use minicbor::{Decode, Encode};
 use types::BucketAddress;

@@ -1,4 +1,8 @@
 //! Notifications about events in a bucket.
+//!
+//! Specification:
+//! - <https://docs.aws.amazon.com/AmazonS3/latest/userguide/notification-how-to-event-types-and-destinations.html>
+//! - <https://docs.aws.amazon.com/AmazonS3/latest/userguide/notification-how-to-filtering.html>
 
 use std::collections::BTreeSet;
 
@@ -95,7 +99,8 @@ impl NotificationConfiguration {
         for (index, target) in self.targets.iter().enumerate() {
             if self.targets.iter().skip(index + 1).any(|other| target.overlaps(other)) {
                 return Err(Invalid::argument(
-                    "Configurations overlap. Configurations on the same bucket cannot share a common event type.",
+                    "Configurations overlap. Configurations on the same bucket cannot share a \
+                     common event type.",
                 ));
             }
         }
@@ -240,14 +245,14 @@ mod tests {
             target("a", &["s3:ObjectCreated:*"], Some("in/"), Some(".jpg")),
             target("b", &["s3:ObjectRemoved:Delete", "s3:ObjectTagging:Put"], None, None),
         ]);
-        let told = |event, key| {
+        let notified = |event, key| {
             notification.matching(event, key).map(|target| target.id.as_str()).collect::<Vec<_>>()
         };
-        assert_eq!(told("s3:ObjectCreated:Put", "in/cat.jpg"), ["a"]);
-        assert_eq!(told("s3:ObjectCreated:Put", "in/cat.png"), [""; 0]);
-        assert_eq!(told("s3:ObjectCreated:Put", "cat.jpg"), [""; 0]);
-        assert_eq!(told("s3:ObjectRemoved:Delete", "cat.jpg"), ["b"]);
-        assert_eq!(told("s3:ObjectRemoved:DeleteMarkerCreated", "cat.jpg"), [""; 0]);
+        assert_eq!(notified("s3:ObjectCreated:Put", "in/cat.jpg"), ["a"]);
+        assert_eq!(notified("s3:ObjectCreated:Put", "in/cat.png"), [""; 0]);
+        assert_eq!(notified("s3:ObjectCreated:Put", "cat.jpg"), [""; 0]);
+        assert_eq!(notified("s3:ObjectRemoved:Delete", "cat.jpg"), ["b"]);
+        assert_eq!(notified("s3:ObjectRemoved:DeleteMarkerCreated", "cat.jpg"), [""; 0]);
     }
 
     #[test]

@@ -1,5 +1,9 @@
 //! Request payment and transfer acceleration settings. Trioxide stores them, but neither bills
 //! requests nor accelerates transfers.
+//!
+//! Specification:
+//! - <https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketRequestPayment.html>
+//! - <https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketAccelerateConfiguration.html>
 
 use minicbor::{Decode, Encode};
 

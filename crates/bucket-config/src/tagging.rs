@@ -1,4 +1,8 @@
 //! Tags: key-value pairs that an owner attaches to a bucket or an object.
+//!
+//! Specification:
+//! - <https://docs.aws.amazon.com/AmazonS3/latest/userguide/object-tagging.html>
+//! - <https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketTagging.html>
 
 use minicbor::{Decode, Encode};
 

@@ -1,4 +1,8 @@
 //! Static website hosting: which object is served for a path, and which requests are redirected.
+//!
+//! Specification:
+//! - <https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketWebsite.html>
+//! - <https://docs.aws.amazon.com/AmazonS3/latest/userguide/how-to-page-redirect.html>
 
 use minicbor::{Decode, Encode};
 
@@ -212,7 +216,8 @@ impl RoutingRule {
         if let Some(RoutingCondition { key_prefix, error_code }) = &self.condition {
             if key_prefix.is_none() && error_code.is_none() {
                 return Err(Invalid::request(
-                    "Condition cannot be empty. To redirect all requests without a condition, the condition element shouldn't be present.",
+                    "Condition cannot be empty. To redirect all requests without a condition, the \
+                     condition element shouldn't be present.",
                 ));
             }
             if error_code.is_some_and(|code| !(400..600).contains(&code)) {

@@ -31,7 +31,11 @@ pub enum IdentityError {
     Unsigned,
     #[error("cannot create a certificate")]
     Signing(#[source] SignError),
-    #[error("{} contains a private key, but other users can read it (mode {mode:o}): set its mode to 0600 or remove it", path.display())]
+    #[error(
+        "{} contains a private key, but other users can read it (mode {mode:o}): set its mode to \
+         0600 or remove it",
+        path.display()
+    )]
     ReadableByOthers { path: PathBuf, mode: u32 },
     #[error("{} {}", attempt, path.display())]
     Io {

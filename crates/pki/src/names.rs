@@ -49,7 +49,8 @@ impl fmt::Display for PeerRole {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidNodeId {
     #[error(
-        "a node name has 1 to 63 characters (a-z, 0-9, '-', '_' and '.') and begins with a letter or digit"
+        "a node name has 1 to 63 characters (a-z, 0-9, '-', '_' and '.') and begins with a letter \
+         or digit"
     )]
     Name,
     #[error("not a node URI")]

@@ -295,7 +295,7 @@ impl Configs {
     fn client(&self, protocol: Protocol) -> Option<Arc<ClientConfig>> {
         self.clients
             .iter()
-            .find(|(spoken, _)| *spoken == protocol)
+            .find(|(offered, _)| *offered == protocol)
             .map(|(_, config)| Arc::clone(config))
     }
 }

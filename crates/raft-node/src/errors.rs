@@ -11,7 +11,11 @@ use types::{Endpoint, GroupId, MemberId};
 pub enum OpenError {
     /// The log is damaged: some of its bytes have changed since they were synced. Opening the log
     /// has not modified it.
-    #[error("{}: damaged at byte {offset}: {what}; inspect it with `trioxide repair wal --dir {}`", file.display(), dir.display())]
+    #[error(
+        "{}: damaged at byte {offset}: {what}; inspect it with `trioxide repair wal --dir {}`",
+        file.display(),
+        dir.display()
+    )]
     Damaged { dir: PathBuf, file: PathBuf, offset: u64, what: String },
     /// A segment is missing. `trioxide repair wal` refuses to repair such a log, because it would
     /// have to remove all entries after the gap as well.

@@ -130,7 +130,8 @@ impl RaftHost {
             tracing::error!(
                 %group,
                 last_acknowledged = missing.index,
-                "the log still lacks entries that were synced; this member does not vote until the leader has sent them again"
+                "the log still lacks entries that were synced; this member does not vote until the \
+                 leader has sent them again"
             );
         }
         adapter.set_running();
@@ -170,7 +171,8 @@ impl RaftHost {
             Some(_) => Ok(progress),
             // The member lost its votes with its log, so it must not vote again under the same id.
             None if progress.applied.is_some() => Err(mismatch(format!(
-                "the state contains entries up to {}, but the log is missing; delete the state to let the member join again",
+                "the state contains entries up to {}, but the log is missing; delete the state to \
+                 let the member join again",
                 progress.index()
             ))),
             None => {
@@ -190,7 +192,13 @@ impl RaftHost {
         if last.term <= voted {
             return Ok(());
         }
-        tracing::warn!(%group, term = last.term, voted, "a repair of the log removed this member's last vote; restoring the term from its last entry");
+        tracing::warn!(
+            %group,
+            term = last.term,
+            voted,
+            "a repair of the log removed this member's last vote; restoring the term from its last \
+             entry"
+        );
         let vote = StoredVote { term: last.term, leader: last.leader, committed: false };
         self.synced(|wal, done| wal.save_vote(group, vote, done)).await
     }

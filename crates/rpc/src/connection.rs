@@ -250,10 +250,12 @@ impl Connection {
         let end = tokio::select! {
             end = &mut reading => end,
             // The peer may have sent something that has not been read yet, for example a goodbye.
-            cut = self.write(&mut write, &mut requests, pings) => match timeout(GOODBYE_TIMEOUT, reading).await {
-                Ok(End::Goodbye) => End::Goodbye,
-                Ok(End::Cut(_)) | Err(_) => End::Cut(cut),
-            },
+            cut = self.write(&mut write, &mut requests, pings) => {
+                match timeout(GOODBYE_TIMEOUT, reading).await {
+                    Ok(End::Goodbye) => End::Goodbye,
+                    Ok(End::Cut(_)) | Err(_) => End::Cut(cut),
+                }
+            }
         };
         info!(endpoint = %self.endpoint, peer = %self.peer, %end, "connection ended");
         self.end(&end);
@@ -284,7 +286,7 @@ impl Connection {
                     Ok(()) => self.liveness.lock().heard(Instant::now()),
                     Err(error) => return End::Cut(error.to_string()),
                 },
-                _ = tick.tick() => match self.liveness.lock().judge(Instant::now()) {
+                _ = tick.tick() => match self.liveness.lock().verdict(Instant::now()) {
                     Verdict::Fine => {}
                     Verdict::Ask => {
                         nonce += 1;
@@ -336,7 +338,9 @@ impl Connection {
                     batch.push(Frame::Ping(nonce), Instant::now());
                     pinged = true;
                 }
-                _ = requests.recv_many(&mut next, BATCH) => self.begin(&next, &mut batch, &mut begun),
+                _ = requests.recv_many(&mut next, BATCH) => {
+                    self.begin(&next, &mut batch, &mut begun)
+                }
             }
             if batch.is_empty() {
                 continue;

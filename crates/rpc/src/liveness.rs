@@ -62,7 +62,7 @@ impl Liveness {
     }
 
     /// Returns the action to take now. Called a few times per second.
-    pub(crate) fn judge(&mut self, now: Instant) -> Verdict {
+    pub(crate) fn verdict(&mut self, now: Instant) -> Verdict {
         let waiting_since = match self.ping {
             Ping::None if now.duration_since(self.heard) < self.timeouts.quiet => {
                 return Verdict::Fine;
@@ -99,7 +99,7 @@ mod tests {
         let mut liveness = Liveness::new(TIMEOUT, start);
         for step in 1..100 {
             liveness.heard(at(start, step * 500));
-            assert_eq!(liveness.judge(at(start, step * 500 + 250)), Verdict::Fine);
+            assert_eq!(liveness.verdict(at(start, step * 500 + 250)), Verdict::Fine);
         }
     }
 
@@ -111,7 +111,7 @@ mod tests {
         let mut now = 0;
         loop {
             now += 250;
-            match liveness.judge(at(start, now)) {
+            match liveness.verdict(at(start, now)) {
                 Verdict::Fine => {}
                 Verdict::Ask => {
                     asked += 1;
@@ -128,22 +128,22 @@ mod tests {
     fn a_peer_that_reads_a_long_frame_is_not_dead_before_it_has_seen_the_ping() {
         let start = Instant::now();
         let mut liveness = Liveness::new(TIMEOUT, start);
-        assert_eq!(liveness.judge(at(start, 1000)), Verdict::Ask);
+        assert_eq!(liveness.verdict(at(start, 1000)), Verdict::Ask);
         for step in 1..20 {
             liveness.wrote(at(start, 1000 + step * 1000));
-            assert_eq!(liveness.judge(at(start, 1500 + step * 1000)), Verdict::Fine);
+            assert_eq!(liveness.verdict(at(start, 1500 + step * 1000)), Verdict::Fine);
         }
         // The peer has stopped reading.
-        assert_eq!(liveness.judge(at(start, 22_000)), Verdict::Dead);
+        assert_eq!(liveness.verdict(at(start, 22_000)), Verdict::Dead);
     }
 
     #[test]
     fn writes_into_kernel_buffers_do_not_keep_a_stopped_peer_alive() {
         let start = Instant::now();
         let mut liveness = Liveness::new(TIMEOUT, start);
-        assert_eq!(liveness.judge(at(start, 1000)), Verdict::Ask);
+        assert_eq!(liveness.verdict(at(start, 1000)), Verdict::Ask);
         liveness.ping_sent(at(start, 1000));
         liveness.wrote(at(start, 2900));
-        assert_eq!(liveness.judge(at(start, 3000)), Verdict::Dead);
+        assert_eq!(liveness.verdict(at(start, 3000)), Verdict::Dead);
     }
 }

@@ -165,13 +165,20 @@ async fn handle_connection(
         Ok(Accepted::Member { peer, stream, .. }) => match &services.enrolment {
             Some(enrolment) => enrolment.renew(stream, &peer).await,
             None => {
-                warn!(%from, %peer, "refused a certificate renewal because this process does not sign certificates")
+                warn!(
+                    %from,
+                    %peer,
+                    "refused a certificate renewal because this process does not sign certificates"
+                )
             }
         },
         Ok(Accepted::Stranger(stream)) => match &services.enrolment {
             Some(enrolment) => enrolment.enroll(stream, from.ip()).await,
             None => {
-                warn!(%from, "refused an enrollment because this process does not sign certificates")
+                warn!(
+                    %from,
+                    "refused an enrollment because this process does not sign certificates"
+                )
             }
         },
         Err(error) => {

@@ -372,7 +372,8 @@ mod tests {
             (Frame::Hello(Hello::ours(1024)), "00000007 01 83 01 01 190400"),
             (
                 request,
-                "00000023 02 0000000000000007 02 09 00000000000000000000000000000102 000005dc 626f6479",
+                "00000023 02 0000000000000007 02 09 00000000000000000000000000000102 000005dc \
+                 626f6479",
             ),
             (
                 reply(Ok(Reply::Done(Bytes::from_static(b"ok")))),
@@ -449,7 +450,10 @@ mod tests {
 
         #[test]
         fn frames_are_decoded_however_the_bytes_arrive(
-            bodies in proptest::collection::vec(proptest::collection::vec(any::<u8>(), 0..300), 1..8),
+            bodies in proptest::collection::vec(
+                proptest::collection::vec(any::<u8>(), 0..300),
+                1..8
+            ),
             cuts in proptest::collection::vec(1usize..64, 1..64),
         ) {
             let now = Instant::now();
@@ -458,13 +462,16 @@ mod tests {
                 .zip(0..)
                 .map(|(body, call)| Frame::Reply { call, outcome: Ok(Reply::Done(body.into())) })
                 .collect();
-            let stream: Vec<u8> = sent.iter().flat_map(|frame| written(frame.clone(), now)).collect();
+            let stream: Vec<u8> =
+                sent.iter().flat_map(|frame| written(frame.clone(), now)).collect();
             let (mut rest, mut buffer, mut got) = (&stream[..], BytesMut::new(), Vec::new());
             for cut in cuts.iter().cycle() {
                 let (head, tail) = rest.split_at((*cut).min(rest.len()));
                 buffer.extend_from_slice(head);
                 rest = tail;
-                while let Some(frame) = Frame::take(&mut buffer, HARD_CAP, now).expect("well formed") {
+                while let Some(frame) =
+                    Frame::take(&mut buffer, HARD_CAP, now).expect("well formed")
+                {
                     got.push(frame);
                 }
                 if rest.is_empty() { break; }

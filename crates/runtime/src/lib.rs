@@ -15,4 +15,4 @@ pub use entropy::{Entropy, SeededEntropy, SystemEntropy};
 pub use latest::RecentRequests;
 pub use mounts::{Mount, find_mount, missing_mount};
 pub use reconcile::{PassError, PassStatus, Reconcile, ReconcileStatus, Reconcilers, Requeue};
-pub use shutdown::Shutdown;
+pub use shutdown::{Shutdown, wait_for_signal};

@@ -1,10 +1,23 @@
 //! Shutdown of a process: a signal to all of its tasks, and a way to wait until they have ended.
 
 use std::future::Future;
+use std::task::Poll;
 use std::time::Duration;
 
+use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
+
+/// Waits until the process receives one of these signals. A signal whose handler cannot be
+/// installed keeps its default action.
+pub async fn wait_for_signal(kinds: &[SignalKind]) {
+    let mut signals: Vec<_> = kinds.iter().filter_map(|kind| signal(*kind).ok()).collect();
+    std::future::poll_fn(|cx| {
+        let has_arrived = signals.iter_mut().any(|signal| signal.poll_recv(cx).is_ready());
+        if has_arrived { Poll::Ready(()) } else { Poll::Pending }
+    })
+    .await;
+}
 
 /// Shutdown signal and the tasks that it ends. All clones share the same signal and tasks.
 #[derive(Debug, Clone, Default)]

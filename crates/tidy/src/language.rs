@@ -1,18 +1,8 @@
-//! Checks the machine-checkable rules for comments in `docs/style-guide.md`.
-//!
-//! Each rule has a maximum number of findings. The goal is zero, so lower the maximum when you fix
-//! findings. To list all findings, run `cargo test -p tidy language -- --nocapture`.
+//! Checks the machine-checkable rules for comments and names in `docs/style-guide.md`.
+
+use std::collections::BTreeSet;
 
 use crate::workspace::Workspace;
-
-/// Maximum number of doc comments that start with a fragment.
-const MAX_FRAGMENTS: usize = 6;
-
-/// Maximum number of comment lines with banned words.
-const MAX_BANNED_WORDS: usize = 4;
-
-/// Maximum number of lines that are too long.
-const MAX_LONG_LINES: usize = 90;
 
 /// Maximum number of columns in a line.
 const MAX_COLUMNS: usize = 100;
@@ -26,6 +16,32 @@ const PREPOSITIONS: &[&str] = &["With", "For", "From", "By", "In", "On", "At", "
 
 /// Words that have a plainer alternative.
 const BANNED_WORDS: &[&str] = &["anew", "whoever", "somebody"];
+
+/// Words that no name may contain, because the field has a standard term for each.
+const BANNED_IN_NAMES: &[&str] = &[
+    "anew",
+    "census",
+    "complaints",
+    "dice",
+    "fact",
+    "facts",
+    "fate",
+    "glance",
+    "journey",
+    "judge",
+    "judged",
+    "patience",
+    "somebody",
+    "spoken",
+    "told",
+    "trouble",
+    "unmade",
+    "whoever",
+    "wish",
+];
+
+/// Names that do not say what the item is or does.
+const VAGUE_NAMES: &[&str] = &["Asked", "Found", "Wanted", "Which", "look_again"];
 
 /// Returns the line number and the first paragraph of each doc comment.
 fn doc_comments(text: &str) -> Vec<(usize, String)> {
@@ -88,22 +104,103 @@ fn has_banned_words(comment: &str) -> bool {
     has_odd_negation || words.iter().any(|word| BANNED_WORDS.contains(word))
 }
 
-/// Returns whether a line is too long. Strings, URLs and tables cannot be wrapped, so they may be
-/// longer.
-fn is_too_long(line: &str, previous: &str) -> bool {
-    let may_be_long = if line.trim_start().starts_with("//") {
-        line.contains("://") || comment(line).is_some_and(|text| text.starts_with('|'))
-    } else {
-        // A backslash at the end of a line continues a string.
-        line.contains('"') || line.ends_with('\\') || previous.ends_with('\\')
-    };
-    line.chars().count() > MAX_COLUMNS && !may_be_long
+/// Returns the length of the raw string at the start of `text`, if there is one.
+fn raw_string_length(text: &str) -> Option<usize> {
+    let rest = text.strip_prefix('r')?;
+    let hashes = &rest[..rest.find(|c| c != '#')?];
+    let content = rest[hashes.len()..].strip_prefix('"')?;
+    Some(content.find(&format!("\"{hashes}"))? + 2 * hashes.len() + 3)
 }
 
-/// Applies a rule to all source files and prints its findings. Fails if there are more than `max`.
+/// Returns the length of the comment, string or quoted `"` at the start of `text`, if there is one.
+fn prose_length(text: &str) -> Option<usize> {
+    if text.starts_with("//") {
+        return Some(text.find('\n').unwrap_or(text.len()));
+    }
+    if let Some(quote) = ["'\"'", "'\\\"'"].into_iter().find(|quote| text.starts_with(quote)) {
+        return Some(quote.len());
+    }
+    let mut is_escaped = false;
+    let end = text.strip_prefix('"')?.find(|c| {
+        let is_end = c == '"' && !is_escaped;
+        is_escaped = c == '\\' && !is_escaped;
+        is_end
+    })?;
+    Some(end + 2)
+}
+
+/// Removes comments and strings, but keeps line breaks. Each line of a raw string leaves a `"`.
+fn code_only(mut text: &str) -> String {
+    let mut code = String::new();
+    while let Some(first) = text.chars().next() {
+        let length = if first == 'r'
+            && let Some(length) = raw_string_length(text)
+        {
+            code.push('"');
+            code.extend(text[..length].matches('\n').map(|_| "\n\""));
+            length
+        } else if matches!(first, '/' | '\'' | '"')
+            && let Some(length) = prose_length(text)
+        {
+            code.extend(text[..length].matches('\n'));
+            length
+        } else {
+            code.push(first);
+            first.len_utf8()
+        };
+        text = &text[length..];
+    }
+    code
+}
+
+/// Returns the lines that are too long. Raw strings cannot be wrapped, and neither can URLs and
+/// tables in comments, so they may be longer.
+fn long_lines(text: &str) -> Vec<(usize, String)> {
+    let is_url_or_table = |text: &str| text.contains("://") || text.starts_with('|');
+    (1..)
+        .zip(text.lines().zip(code_only(text).split('\n')))
+        .filter(|(_, (line, code))| line.chars().count() > MAX_COLUMNS && !code.contains('"'))
+        .filter(|(_, (line, _))| !comment(line).is_some_and(is_url_or_table))
+        .map(|(number, (line, _))| (number, line.trim().to_owned()))
+        .collect()
+}
+
+fn is_banned_name(name: &str) -> bool {
+    let mut snake_case = String::new();
+    let mut previous = '_';
+    for letter in name.chars() {
+        if letter.is_uppercase() && previous.is_lowercase() {
+            snake_case.push('_');
+        }
+        snake_case.push(letter.to_ascii_lowercase());
+        previous = letter;
+    }
+    VAGUE_NAMES.contains(&name)
+        || name.strip_prefix("Found").is_some_and(|rest| rest.starts_with(char::is_uppercase))
+        || snake_case.split('_').any(|word| BANNED_IN_NAMES.contains(&word))
+}
+
+/// Returns the first use of each banned name.
+fn banned_names(text: &str) -> Vec<(usize, String)> {
+    let code = code_only(text);
+    let (mut seen, mut banned) = (BTreeSet::new(), Vec::new());
+    for (number, line) in (1..).zip(code.lines()) {
+        if line.contains("fn of(") || line.contains("fn of<") {
+            banned.push((number, "fn of".to_owned()));
+        }
+        for name in line.split(|c: char| !c.is_alphanumeric() && c != '_') {
+            if !name.is_empty() && seen.insert(name) && is_banned_name(name) {
+                banned.push((number, name.to_owned()));
+            }
+        }
+    }
+    banned
+}
+
+/// Applies a rule to all source files and prints its findings. Fails if there are any.
 ///
 /// The rule returns the line number and the text of each finding in a file.
-fn check(rule: impl Fn(&str) -> Vec<(usize, String)>, max: usize) {
+fn check(rule: impl Fn(&str) -> Vec<(usize, String)>) {
     let workspace = Workspace::read();
     let mut count = 0;
     for path in workspace.sources() {
@@ -113,7 +210,7 @@ fn check(rule: impl Fn(&str) -> Vec<(usize, String)>, max: usize) {
             count += 1;
         }
     }
-    assert!(count <= max, "{count} findings, but at most {max} are allowed; see the list above");
+    assert_eq!(count, 0, "see the findings above");
 }
 
 #[test]
@@ -121,7 +218,7 @@ fn doc_comments_do_not_start_as_fragments() {
     let fragments = |text: &str| {
         doc_comments(text).into_iter().filter(|(_, comment)| is_fragment(comment)).collect()
     };
-    check(fragments, MAX_FRAGMENTS);
+    check(fragments);
 }
 
 #[test]
@@ -133,20 +230,27 @@ fn comments_have_no_banned_words() {
             .map(|(at, comment)| (at + 1, comment.to_owned()))
             .collect()
     };
-    check(lines_with_banned_words, MAX_BANNED_WORDS);
+    check(lines_with_banned_words);
 }
 
 #[test]
 fn lines_are_not_too_long() {
-    let long_lines = |text: &str| {
-        let previous = std::iter::once("").chain(text.lines());
-        let lines = text.lines().zip(previous).enumerate();
-        lines
-            .filter(|(_, (line, previous))| is_too_long(line, previous))
-            .map(|(at, (line, _))| (at + 1, line.trim().to_owned()))
-            .collect()
-    };
-    check(long_lines, MAX_LONG_LINES);
+    check(long_lines);
+}
+
+#[test]
+fn names_use_standard_terms() {
+    check(banned_names);
+}
+
+#[test]
+fn banned_names_are_found_only_in_code() {
+    for code in ["enum FoundV2", "RequestFacts", "MAX_PATIENCE", "fn of()", "f('\"', told, \"\")"] {
+        assert_eq!(banned_names(code).len(), 1, "{code}");
+    }
+    for code in ["NotFound", "Founder", "factor", "// told", "\"Not Found\"", "option::of(x)"] {
+        assert_eq!(banned_names(code), [], "{code}");
+    }
 }
 
 #[test]
@@ -174,14 +278,13 @@ fn odd_negations_are_distinguished_from_plain_ones() {
 }
 
 #[test]
-fn only_strings_urls_and_tables_may_be_long() {
-    let long = "x".repeat(MAX_COLUMNS);
-    assert!(is_too_long(&format!("// {long}"), ""));
-    assert!(is_too_long(&format!("let {long};"), ""));
-    assert!(!is_too_long(&long, ""));
-    for allowed in
-        [format!("/// | {long} |"), format!("// https://{long}"), format!("f(\"{long}\");")]
+fn only_raw_strings_urls_and_tables_may_be_long() {
+    let count = |text: &str| long_lines(&text.replace('…', &"x".repeat(MAX_COLUMNS))).len();
+    for text in ["// …", "let …;", "f(\"…\");", "\"a\\\n…\"", "f(\"bar\", …)", "r\"a\";\nf(…)"]
     {
-        assert!(!is_too_long(&allowed, ""), "{allowed}");
+        assert_eq!(count(text), 1, "{text}");
+    }
+    for text in ["…", "/// | … |", "// https://…", "r#\"…\"#", "r#\"a\"\n …\n\"#"] {
+        assert_eq!(count(text), 0, "{text}");
     }
 }

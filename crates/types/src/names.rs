@@ -36,7 +36,10 @@ macro_rules! checked_name {
         }
 
         impl<'b, C> Decode<'b, C> for $name {
-            fn decode(d: &mut minicbor::Decoder<'b>, _: &mut C) -> Result<Self, minicbor::decode::Error> {
+            fn decode(
+                d: &mut minicbor::Decoder<'b>,
+                _: &mut C,
+            ) -> Result<Self, minicbor::decode::Error> {
                 Self::parse(d.str()?).map_err(minicbor::decode::Error::message)
             }
         }

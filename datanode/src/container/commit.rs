@@ -72,7 +72,11 @@ pub(crate) fn flush(
         };
         match container.file()?.punch(span) {
             Err(error) if is_full(&error) => {
-                warn!(container = %id, ?span, "cannot release freed space because the disk is full; the file keeps this space")
+                warn!(
+                    container = %id,
+                    ?span,
+                    "cannot release freed space because the disk is full; the file keeps this space"
+                )
             }
             punched => {
                 punched.map_err(|error| disk.fails("punching a container's file", &error))?

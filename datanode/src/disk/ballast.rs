@@ -58,7 +58,10 @@ impl Ballast {
                 *ballast.state.lock() = State::Released;
                 ballast.restore();
                 if ballast.is_released() {
-                    warn!(disk = %root.display(), "disk is full and accepts no blocks, delete data to free space");
+                    warn!(
+                        disk = %root.display(),
+                        "disk is full and accepts no blocks, delete data to free space"
+                    );
                 }
             }
         }
@@ -77,7 +80,12 @@ impl Ballast {
         if *state == State::Held {
             self.remove();
             *state = State::Released;
-            warn!(file = %self.path.display(), bytes = self.bytes, "disk is full: released its ballast, and accepts no more blocks until data is deleted");
+            warn!(
+                file = %self.path.display(),
+                bytes = self.bytes,
+                "disk is full: released its ballast, and accepts no more blocks until data is \
+                 deleted"
+            );
             metrics::counter!("datanode_ballasts_released").increment(1);
         }
         *state == State::Released
@@ -107,7 +115,10 @@ impl Ballast {
                 *state = State::Held;
             }
             Err(error) if error.raw_os_error() == Some(Errno::OPNOTSUPP.raw_os_error()) => {
-                warn!(file = %self.path.display(), "file system cannot reserve space, continuing without ballast");
+                warn!(
+                    file = %self.path.display(),
+                    "file system cannot reserve space, continuing without ballast"
+                );
                 self.remove();
                 *state = State::None;
             }

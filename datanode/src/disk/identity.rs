@@ -171,7 +171,8 @@ mod tests {
 
     #[test]
     fn an_identity_of_the_first_release_reads_back() {
-        let text = b"trioxide datanode disk\nformat 1\ndisk 00000000000000000000000000000005\nchecksum 73d785e3\n";
+        let text = b"trioxide datanode disk\nformat 1\ndisk 00000000000000000000000000000005\n\
+            checksum 73d785e3\n";
         let lines = open_text(text, TITLE, FORMAT).expect("opens");
         assert_eq!(Identity::parse(&lines).expect("reads"), Identity { disk: 5, owner: None });
     }

@@ -45,11 +45,11 @@ pub(crate) fn scan(
     }
     let mut end = from;
     walk(file, salt, from, length, |found| match found {
-        Found::Record(layout, body) => {
+        ScanItem::Record(layout, body) => {
             end = end.max(layout.end());
             replay.record(layout, body, |extent, sums| is_whole(file, extent, sums));
         }
-        Found::Damaged(at) => replay.damaged_record(at),
+        ScanItem::Damaged(at) => replay.damaged_record(at),
     })?;
     Ok(end.max(length).next_multiple_of(RECORD_ALIGN))
 }
@@ -68,7 +68,7 @@ fn look_ahead(
     let mut synced_to = if durable.is_none() { u64::MAX } else { 0 };
     let is_durable = |index: u64| durable.is_some_and(|durable| index <= durable);
     walk(file, salt, from, length, |found| {
-        let Found::Record(layout, body) = found else { return };
+        let ScanItem::Record(layout, body) = found else { return };
         let is_synced = match body {
             Body::Progress(_) => true,
             Body::Inline(body) => is_durable(body.index),
@@ -100,7 +100,7 @@ fn look_ahead(
 fn find_last_progress(file: &File, salt: Salt) -> io::Result<Option<ProgressBody>> {
     let mut last = None;
     walk(file, salt, FIRST_RECORD_AT, file.metadata()?.len(), |found| {
-        if let Found::Record(_, Body::Progress(progress)) = found {
+        if let ScanItem::Record(_, Body::Progress(progress)) = found {
             last = Some(progress);
         }
     })?;
@@ -108,7 +108,7 @@ fn find_last_progress(file: &File, salt: Salt) -> io::Result<Option<ProgressBody
 }
 
 /// Content found where a record may begin.
-enum Found {
+enum ScanItem {
     Record(Layout, Body),
     /// Position of a record that can no longer be read.
     Damaged(u64),
@@ -119,17 +119,17 @@ fn walk(
     salt: Salt,
     from: u64,
     length: u64,
-    mut visit: impl FnMut(Found),
+    mut visit: impl FnMut(ScanItem),
 ) -> io::Result<()> {
     let mut at = from.next_multiple_of(RECORD_ALIGN);
     while at < length {
         if let Some((header, body)) = read_record(file, salt, at)? {
             at = header.layout.end();
-            visit(Found::Record(header.layout, body));
+            visit(ScanItem::Record(header.layout, body));
             continue;
         }
         if read_header(file, at)?.is_some_and(|header| Header::was_header(&header, at)) {
-            visit(Found::Damaged(at));
+            visit(ScanItem::Damaged(at));
         }
         match next_candidate(file, at + RECORD_ALIGN, length)? {
             Some(next) => at = next,

@@ -88,7 +88,12 @@ pub(crate) async fn run(
             }
             Err(CopyError::Disk(error)) => return Err(error.into()),
             Err(error) => {
-                warn!(%container, source = %source.endpoint, %error, "cannot copy container from this source");
+                warn!(
+                    %container,
+                    source = %source.endpoint,
+                    %error,
+                    "cannot copy container from this source"
+                );
                 last = format!("{}: {error}", source.endpoint);
             }
         }
@@ -164,7 +169,10 @@ async fn compare(
     }
     let row = container.row();
     if row.expected_blocks.is_some_and(|expected| row.blocks >= expected) {
-        info!(container = %container.id, "replica is complete after merging the block lists of several incomplete replicas");
+        info!(
+            container = %container.id,
+            "replica is complete after merging the block lists of several incomplete replicas"
+        );
         set_compared(datanode, container, row.state, row.commit_index).await?;
         return Ok(());
     }

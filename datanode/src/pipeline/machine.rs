@@ -96,7 +96,11 @@ impl PipelineMachine {
     /// depend on it.
     pub(super) fn stop(&self, why: &DiskError) {
         if self.stopped.set(why.clone()).is_ok() {
-            error!(pipeline = %self.pipeline, %why, "pipeline stopped applying log entries on this datanode");
+            error!(
+                pipeline = %self.pipeline,
+                %why,
+                "pipeline stopped applying log entries on this datanode"
+            );
         }
     }
 
@@ -122,7 +126,13 @@ impl PipelineMachine {
             GroupRow { progress, index, ..stored.clone() }
         };
         let flushed = self.store.flush(&self.disk, Some((self.pipeline, &row)))?;
-        debug!(pipeline = %self.pipeline, index = row.index, containers = flushed.containers, rows = flushed.rows, "flushed");
+        debug!(
+            pipeline = %self.pipeline,
+            index = row.index,
+            containers = flushed.containers,
+            rows = flushed.rows,
+            "flushed"
+        );
         *stored = row;
         Ok(())
     }

@@ -107,7 +107,8 @@ fn ops() -> impl Strategy<Value = Vec<Op>> {
         2 => failing,
         1 => no_space,
         6 => (local.clone(), small).prop_map(|(local, size)| Op::Put(local, size)),
-        3 => (local.clone(), large.clone(), any::<bool>()).prop_map(|(local, size, is_put)| Op::Stream(local, size, is_put)),
+        3 => (local.clone(), large.clone(), any::<bool>())
+            .prop_map(|(local, size, is_put)| Op::Stream(local, size, is_put)),
         1 => (local.clone(), large).prop_map(|(local, size)| Op::Break(local, size)),
         1 => local.clone().prop_map(Op::Missing),
         3 => local.prop_map(Op::Delete),
@@ -529,11 +530,20 @@ fn cases() -> u32 {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: cases(), max_shrink_iters: 200, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: cases(),
+        max_shrink_iters: 200,
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
 
     #[test]
     fn any_history_keeps_exactly_the_acknowledged_blocks(ops in ops()) {
-        let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("a runtime");
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(1)
+            .enable_all()
+            .build()
+            .expect("a runtime");
         let dir = tempfile::tempdir().expect("a directory");
         runtime.block_on(run(dir.path(), ops));
     }

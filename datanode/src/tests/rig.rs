@@ -66,7 +66,7 @@ struct ScmState {
     ids: BTreeMap<String, DatanodeId>,
     orders: BTreeMap<DatanodeId, Vec<Order>>,
     /// Commands that are part of every heartbeat reply, as if the SCM never saw their effect.
-    standing: BTreeMap<DatanodeId, Vec<Order>>,
+    repeated_orders: BTreeMap<DatanodeId, Vec<Order>>,
     heartbeats: BTreeMap<DatanodeId, u32>,
     held: BTreeMap<(DatanodeId, ContainerId), ContainerReport>,
     pipelines: BTreeMap<DatanodeId, Vec<PipelineReport>>,
@@ -84,7 +84,7 @@ impl TestScm {
     }
 
     pub(super) fn repeat(&self, datanode: DatanodeId, order: Order) {
-        self.0.lock().standing.entry(datanode).or_default().push(order);
+        self.0.lock().repeated_orders.entry(datanode).or_default().push(order);
     }
 
     /// Asserts that the datanode sends heartbeats at the regular interval while `during` runs.
@@ -168,7 +168,7 @@ impl Scm for TestScm {
         state.deleted.extend(heartbeat.deleted);
         *state.heartbeats.entry(heartbeat.id).or_default() += 1;
         let mut orders = state.orders.remove(&heartbeat.id).unwrap_or_default();
-        orders.extend(state.standing.get(&heartbeat.id).into_iter().flatten().cloned());
+        orders.extend(state.repeated_orders.get(&heartbeat.id).into_iter().flatten().cloned());
         Ok(HeartbeatReply { orders, token_keys: Some(TokenKeys { keys: vec![key()] }) })
     }
 

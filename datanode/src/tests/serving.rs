@@ -178,7 +178,8 @@ async fn invalid_requests_are_refused_and_the_datanode_still_serves() {
         "GET /v1/blocks/3/../../etc/passwd HTTP/1.1\r\nhost: x\r\n\r\n",
         "GET /v1/blocks/3/1 HTTP/1.1\r\nhost: x\r\n\r\n",
         "DELETE /v1/blocks/3/1 HTTP/1.1\r\nhost: x\r\n\r\n",
-        "POST /v1/blocks/3/1 HTTP/1.1\r\nhost: x\r\ntrioxide-content: nonsense\r\ncontent-length: 0\r\n\r\n",
+        "POST /v1/blocks/3/1 HTTP/1.1\r\nhost: x\r\ntrioxide-content: nonsense\r\n\
+         content-length: 0\r\n\r\n",
         "\u{1}\u{2}\u{3}\r\n\r\n",
     ] {
         let mut stream = TcpStream::connect(&at.endpoint.0).await.expect("connects");

@@ -136,9 +136,10 @@ fn decoded(
 
 /// Verifies the signature of the example request in S3's documentation on signed chunks.
 fn documented() -> Verified {
-    let authorization = "AWS4-HMAC-SHA256 Credential=AKIAIOSFODNN7EXAMPLE/20130524/us-east-1/s3/aws4_request,\
-         SignedHeaders=content-encoding;content-length;host;x-amz-content-sha256;x-amz-date;x-amz-decoded-content-length;\
-         x-amz-storage-class,Signature=4f232c4386841ef735655705268965c44a0e4690baa4adea153f7db9fa80a0a9";
+    let authorization = "AWS4-HMAC-SHA256 Credential=AKIAIOSFODNN7EXAMPLE/20130524/us-east-1/s3/\
+        aws4_request,SignedHeaders=content-encoding;content-length;host;x-amz-content-sha256;\
+        x-amz-date;x-amz-decoded-content-length;x-amz-storage-class,Signature=\
+        4f232c4386841ef735655705268965c44a0e4690baa4adea153f7db9fa80a0a9";
     let mut headers = HeaderMap::new();
     for (name, value) in [
         ("host", "s3.amazonaws.com"),

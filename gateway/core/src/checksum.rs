@@ -332,10 +332,16 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_combined_checksum_of_parts_equals_that_of_their_data(parts in proptest::collection::vec(proptest::collection::vec(any::<u8>(), 0..50), 0..5)) {
-            for algorithm in [ChecksumAlgorithm::Crc32, ChecksumAlgorithm::Crc32c, ChecksumAlgorithm::Crc64Nvme] {
-                let sums: Vec<_> = parts.iter().map(|part| (sum(algorithm, part), part.len() as u64)).collect();
-                let combined = full_object(algorithm, sums.iter().map(|(sum, length)| (sum, *length)));
+        fn the_combined_checksum_of_parts_equals_that_of_their_data(
+            parts in proptest::collection::vec(proptest::collection::vec(any::<u8>(), 0..50), 0..5),
+        ) {
+            for algorithm in
+                [ChecksumAlgorithm::Crc32, ChecksumAlgorithm::Crc32c, ChecksumAlgorithm::Crc64Nvme]
+            {
+                let sums: Vec<_> =
+                    parts.iter().map(|part| (sum(algorithm, part), part.len() as u64)).collect();
+                let combined =
+                    full_object(algorithm, sums.iter().map(|(sum, length)| (sum, *length)));
                 prop_assert_eq!(combined, Some(sum(algorithm, &parts.concat())));
             }
         }

@@ -44,7 +44,8 @@ pub fn parse_headers(head: &RequestHead) -> Result<Option<ObjectLock>, S3Error> 
             Some(Retention { mode: mode(&name).ok_or_else(unknown)?, until: parse_until(&until)? })
         }
         (Some(_), None) | (None, Some(_)) => {
-            let why = "x-amz-object-lock-retain-until-date and x-amz-object-lock-mode must both be supplied";
+            let why = "x-amz-object-lock-retain-until-date and x-amz-object-lock-mode must both be \
+                supplied";
             return Err(S3Error::invalid_argument(why, "x-amz-object-lock-mode", ""));
         }
     };
@@ -263,7 +264,8 @@ mod tests {
         }
         for document in [
             "<ObjectLockConfiguration/>",
-            "<ObjectLockConfiguration><ObjectLockEnabled>Disabled</ObjectLockEnabled></ObjectLockConfiguration>",
+            "<ObjectLockConfiguration><ObjectLockEnabled>Disabled</ObjectLockEnabled>\
+             </ObjectLockConfiguration>",
         ] {
             assert_eq!(
                 parse_configuration(document.as_bytes()).expect_err("refused").code(),
@@ -274,8 +276,8 @@ mod tests {
 
     #[test]
     fn a_retention_keeps_a_date_in_the_far_future() {
-        let document =
-            b"<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>2140-01-01T00:00:00.000Z</RetainUntilDate></Retention>";
+        let document = b"<Retention><Mode>GOVERNANCE</Mode>\
+            <RetainUntilDate>2140-01-01T00:00:00.000Z</RetainUntilDate></Retention>";
         let retention = parse_retention(document).expect("well formed").expect("one");
         assert!(retention_xml(retention).contains("<RetainUntilDate>2140-01-01T00:00:00"));
         assert_eq!(parse_retention(b"<Retention/>").expect("none"), None);

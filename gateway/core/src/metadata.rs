@@ -332,7 +332,9 @@ mod tests {
 
     proptest! {
         #[test]
-        fn every_valid_value_round_trips(value in proptest::collection::vec(prop_oneof![0x20_u8..0x7f, 0x80_u8..=0xff], 0..60)) {
+        fn every_valid_value_round_trips(
+            value in proptest::collection::vec(prop_oneof![0x20_u8..0x7f, 0x80_u8..=0xff], 0..60),
+        ) {
             let mut out = HeaderMap::new();
             Metadata::parse(&head(&[("x-amz-meta-v", &value)], "")).expect("legal").write(&mut out);
             prop_assert_eq!(out["x-amz-meta-v"].as_bytes(), &value[..]);

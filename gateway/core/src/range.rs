@@ -124,8 +124,8 @@ pub fn parse_copy_source_range(header: &str) -> Result<RangeRequest, S3Error> {
         (first <= last).then_some(RangeRequest::From { first, last: Some(last) })
     };
     strict().ok_or_else(|| {
-        let why = "The x-amz-copy-source-range value must be of the form bytes=first-last where first and last are the \
-                   zero-based offsets of the first and last bytes to copy";
+        let why = "The x-amz-copy-source-range value must be of the form bytes=first-last where \
+            first and last are the zero-based offsets of the first and last bytes to copy";
         S3Error::invalid_argument(why, "x-amz-copy-source-range", header)
     })
 }
@@ -257,7 +257,10 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_range_never_reaches_past_the_object(header in "bytes=[0-9]{0,21}-[0-9]{0,21}", size: u64) {
+        fn a_range_never_reaches_past_the_object(
+            header in "bytes=[0-9]{0,21}-[0-9]{0,21}",
+            size: u64,
+        ) {
             if let Some(Ok((first, last))) = bytes(&header, size) {
                 prop_assert!(first <= last && last < size);
             }

@@ -38,7 +38,8 @@ impl TagSet {
     fn parse_header(text: &str) -> Result<Self, S3Error> {
         let malformed = || {
             S3Error::invalid_argument(
-                "The header 'x-amz-tagging' shall be encoded as UTF-8 then URLEncoded URL query parameters without tag name duplicates.",
+                "The header 'x-amz-tagging' shall be encoded as UTF-8 then URLEncoded URL query \
+                 parameters without tag name duplicates.",
                 "x-amz-tagging",
                 text,
             )

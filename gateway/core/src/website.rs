@@ -61,7 +61,10 @@ pub fn error_page(
     item(&mut page, "HostId", answering.host_id);
     page.push_str("</ul>\n");
     if let Some(error) = own_page {
-        page.push_str("<h3>An Error Occurred While Attempting to Retrieve a Custom Error Document</h3>\n<ul>\n");
+        page.push_str(
+            "<h3>An Error Occurred While Attempting to Retrieve a Custom Error Document</h3>\n\
+             <ul>\n",
+        );
         items(&mut page, error);
         page.push_str("</ul>\n");
     }

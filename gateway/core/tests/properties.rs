@@ -61,7 +61,10 @@ fn post_forms() {
 
 proptest! {
     #[test]
-    fn any_bytes(bytes in proptest::collection::vec(any::<u8>(), 0..80), text in "[ -~\r\n]{0,80}") {
+    fn any_bytes(
+        bytes in proptest::collection::vec(any::<u8>(), 0..80),
+        text in "[ -~\r\n]{0,80}",
+    ) {
         for data in [&bytes[..], text.as_bytes()] {
             properties::uri_query(data);
             properties::chunk_decoder(data);

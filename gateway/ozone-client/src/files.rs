@@ -382,8 +382,8 @@ impl BlockWriter {
     }
 
     async fn write(&mut self, data: Bytes) -> Result<(), ClientError> {
-        let stretches = data.chunks(BYTES_PER_CHECKSUM as usize);
-        let sums: Vec<u32> = stretches.map(crc_fast::crc32_iscsi).collect();
+        let segments = data.chunks(BYTES_PER_CHECKSUM as usize);
+        let sums: Vec<u32> = segments.map(crc_fast::crc32_iscsi).collect();
         let chunk = ChunkInfo {
             name: format!("chunk_{}", self.chunks.len()),
             offset: self.end,

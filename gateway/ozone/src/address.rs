@@ -108,9 +108,10 @@ mod tests {
         assert_eq!(place("ofs://cluster1"), Place::Cluster);
         assert_eq!(place("ofs://127.0.0.1:9862/"), Place::Cluster);
         assert!(matches!(place("ofs://cluster1/volume/"), Place::Volume(_)));
-        assert!(
-            matches!(place("ofs://cluster1/volume/bucket"), Place::Path(_, _, path) if path.is_root())
-        );
+        assert!(matches!(
+            place("ofs://cluster1/volume/bucket"),
+            Place::Path(_, _, path) if path.is_root()
+        ));
         assert!(matches!(place("o3fs://bucket.volume.host.example:9862"), Place::Path(..)));
     }
 

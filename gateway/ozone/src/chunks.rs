@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn combined_checksums_are_those_of_longer_stretches() {
+    fn combined_checksums_are_those_of_longer_segments() {
         let data: Vec<u8> = (0..=250).collect();
         for length in [0, 1, 9, 10, 11, 40, 41, 250] {
             let data = &data[..length];

@@ -18,6 +18,7 @@ use om_api::{
 };
 use rpc::{CallContext, CallError};
 use tracing::{debug, warn};
+use types::sealed::stored_length;
 use types::{BlockLocation, ObjectKey, PipelineId};
 
 use crate::context::{CallIds, OpContext, Shared};
@@ -104,6 +105,11 @@ impl BlockSink {
 
     /// Encrypts the object. Must be called before the first write.
     pub(crate) fn seal_with(&mut self, sealer: StreamEncryptor) {
+        // Callers do this when they create the sink. Earlier bytes would be stored unencrypted.
+        assert!(
+            self.gathered.is_empty() && self.writer.is_none() && self.done.is_empty(),
+            "encryption must start before the first write"
+        );
         self.sealer = Some(sealer);
     }
 
@@ -322,7 +328,13 @@ pub(crate) async fn receive(
     // Validate the body before the last block is committed, so that an invalid body causes no more
     // work for the datanodes.
     let summary = decoder.finish()?;
+    let is_encrypted = sink.sealer.is_some();
     let blocks = sink.finish().await?;
+    // The decoder and the block writers count the same bytes in this process. A difference means
+    // that coalescing or a retry has lost or repeated bytes, so the object must not be committed.
+    let stored: u64 = blocks.iter().map(|block| block.length).sum();
+    let expected = if is_encrypted { stored_length(summary.length) } else { summary.length };
+    assert_eq!(stored, expected, "the blocks must contain the whole body");
     metrics::counter!("gateway_written_bytes_total").increment(summary.length);
     Ok((summary, blocks))
 }

@@ -253,7 +253,10 @@ impl Connection {
                     Err(HandshakeError::Silent) => return,
                     Err(error) => {
                         let listener = listener_name(handler.as_ref());
-                        metrics::counter!("tls_handshakes_failed_total", "listener" => listener).increment(1);
+                        metrics::counter!(
+                            "tls_handshakes_failed_total",
+                            "listener" => listener
+                        ).increment(1);
                         debug!(%error, %remote, "TLS handshake failed");
                         return;
                     }

@@ -18,8 +18,9 @@ use super::watched::{Watch, Watched};
 const HANDSHAKE: u8 = 0x16;
 /// Response to a client that does not start a TLS handshake, probably because it was given an
 /// `http://` URL.
-const IN_THE_CLEAR: &[u8] = b"HTTP/1.1 400 Bad Request\r\nserver: Trioxide\r\ncontent-type: text/plain\r\ncontent-length: 45\r\n\
-    connection: close\r\n\r\nThis port requires TLS. Use an https:// URL.\n";
+const IN_THE_CLEAR: &[u8] = b"HTTP/1.1 400 Bad Request\r\nserver: Trioxide\r\n\
+    content-type: text/plain\r\ncontent-length: 45\r\nconnection: close\r\n\r\n\
+    This port requires TLS. Use an https:// URL.\n";
 
 const MAX_IN_THE_CLEAR: u64 = 64 << 10;
 const LINGER_IN_THE_CLEAR: Duration = Duration::from_secs(2);

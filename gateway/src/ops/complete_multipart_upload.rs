@@ -345,7 +345,8 @@ impl Expected {
                 && checksum.replace((algorithm, value.into_owned())).is_some()
             {
                 return Err(S3Error::invalid_request(
-                    "Expecting a single x-amz-checksum- header. Multiple checksum Types are not allowed.",
+                    "Expecting a single x-amz-checksum- header. Multiple checksum Types are not \
+                     allowed.",
                 ));
             }
         }
@@ -366,7 +367,8 @@ impl Expected {
             named.iter().filter_map(|part| stored.get(&part.number)).map(|part| part.size).sum();
         if self.size.is_some_and(|expected| expected != size) {
             return Err(S3Error::invalid_request(
-                "The provided 'x-amz-mp-object-size' header value does not match what was computed.",
+                "The provided 'x-amz-mp-object-size' header value does not match what was \
+                 computed.",
             ));
         }
         if let (Some(expected), Some(found)) = (self.kind, &composition.checksum)

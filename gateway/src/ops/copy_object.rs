@@ -219,8 +219,9 @@ impl CopyObject {
                 CopyRejected::PreconditionFailed(which) => precondition_failed(which),
                 CopyRejected::NoSuchKey => no_such_key(&self.key),
                 CopyRejected::OntoItself => S3Error::invalid_request(
-                    "This copy request is illegal because it is trying to copy an object to itself without changing the object's \
-                     metadata, storage class, website redirect location or encryption attributes.",
+                    "This copy request is illegal because it is trying to copy an object to itself \
+                     without changing the object's metadata, storage class, website redirect \
+                     location or encryption attributes.",
                 ),
                 CopyRejected::TooLarge => source_too_large(),
                 CopyRejected::QuotaExceeded(why) => quota_exceeded(&why),

@@ -12,7 +12,7 @@ use super::attributes::{parse_attributes, set_abort};
 use super::encryption::{EncryptionRequest, ResponseEncryption};
 use super::versions::no_object_lock;
 use crate::context::OpContext;
-use crate::data::UploadFacts;
+use crate::data::UploadProperties;
 use crate::operation::{Operation, S3Request};
 use crate::rejections::{call_failed, path_conflict};
 use crate::reply::{self, Reply};
@@ -69,9 +69,10 @@ impl Operation for CreateMultipartUpload {
             Ok(created) => {
                 let scheme = created.encryption.as_ref().map(|encryption| &encryption.scheme);
                 let encryption = ResponseEncryption::new(scheme, asked.customer());
-                cx.shared
-                    .uploads
-                    .put(created.upload, UploadFacts { checksum, encryption: created.encryption });
+                cx.shared.uploads.put(
+                    created.upload,
+                    UploadProperties { checksum, encryption: created.encryption },
+                );
                 Ok(Created {
                     bucket,
                     key,
@@ -133,7 +134,8 @@ fn parse_checksum(
     match (algorithm, kind) {
         (None, None) => Ok(None),
         (None, Some(_)) => Err(S3Error::invalid_request(
-            "The x-amz-checksum-type header can only be used with the x-amz-checksum-algorithm header.",
+            "The x-amz-checksum-type header can only be used with the x-amz-checksum-algorithm \
+             header.",
         )),
         (Some(algorithm), kind) => {
             let kind = kind.unwrap_or_else(|| checksum::default_type(algorithm));

@@ -88,7 +88,8 @@ pub(super) fn rejected(why: &EncryptionRejected) -> S3Error {
     match why {
         EncryptionRejected::Unusable => S3ErrorCode::InternalError.into(),
         EncryptionRejected::NoKeyNamed => argument(
-            "Server Side Encryption with AWS KMS managed key requires HTTP header x-amz-server-side-encryption-aws-kms-key-id",
+            "Server Side Encryption with AWS KMS managed key requires HTTP header \
+             x-amz-server-side-encryption-aws-kms-key-id",
         ),
         EncryptionRejected::NoSuchKey(key) => {
             S3Error::with_message(S3ErrorCode::KmsNotFound, format!("Key '{key}' does not exist"))
@@ -100,7 +101,8 @@ pub(super) fn rejected(why: &EncryptionRejected) -> S3Error {
             "A bucket key can be used only with Server Side Encryption with AWS KMS managed keys",
         ),
         EncryptionRejected::Anonymous => argument(
-            "Requests specifying Server Side Encryption with AWS KMS managed keys require AWS Signature Version 4.",
+            "Requests specifying Server Side Encryption with AWS KMS managed keys require AWS \
+             Signature Version 4.",
         ),
     }
 }
@@ -112,7 +114,8 @@ pub(super) fn check_key(
     customer: Option<&CustomerKey>,
 ) -> Result<(), S3Error> {
     let other_key = S3Error::invalid_request(
-        "The provided encryption parameters did not match the ones used originally to encrypt the object.",
+        "The provided encryption parameters did not match the ones used originally to encrypt the \
+         object.",
     );
     compare_key(encryption, customer, other_key)
 }
@@ -141,7 +144,8 @@ fn compare_key(
         }
         (Some(EncryptionInfo { scheme: EncryptionScheme::Customer(_), .. }), None) => {
             Err(S3Error::invalid_request(
-                "The object was stored using a form of Server Side Encryption. The correct parameters must be provided to retrieve the object.",
+                "The object was stored using a form of Server Side Encryption. The correct \
+                 parameters must be provided to retrieve the object.",
             ))
         }
         (_, Some(_)) => Err(S3Error::invalid_request(

@@ -3,7 +3,7 @@
 use gateway_core::S3Error;
 
 use super::encryption::located;
-use super::object_reading::{Blocks, Found, Reading};
+use super::object_reading::{Blocks, ObjectReply, Reading};
 use crate::context::OpContext;
 use crate::data::read_object;
 use crate::operation::{Operation, S3Request};
@@ -12,13 +12,13 @@ use crate::reply::{Reply, ReplyBody};
 pub(crate) struct GetObject(Reading);
 
 impl Operation for GetObject {
-    type Reply = (Found, ReplyBody);
+    type Reply = (ObjectReply, ReplyBody);
 
     fn parse(request: &S3Request) -> Result<Self, S3Error> {
         Reading::parse(request).map(Self)
     }
 
-    async fn run(self, cx: &mut OpContext) -> Result<(Found, ReplyBody), S3Error> {
+    async fn run(self, cx: &mut OpContext) -> Result<(ObjectReply, ReplyBody), S3Error> {
         let source = self.0.source.clone();
         let mut found = self.0.look_up(cx, Blocks::Needed).await?;
         let located = located(&mut found.read, found.customer.as_ref())?;
@@ -26,7 +26,7 @@ impl Operation for GetObject {
         Ok((found, body))
     }
 
-    fn render((found, body): (Found, ReplyBody)) -> Reply {
+    fn render((found, body): (ObjectReply, ReplyBody)) -> Reply {
         found.into_reply(body)
     }
 }

@@ -23,7 +23,7 @@ pub(crate) struct GetObjectAttributes {
     customer: Option<CustomerKey>,
 }
 
-pub(crate) struct Found {
+pub(crate) struct AttributesReply {
     read: ObjectRead,
     wanted: RequestedAttributes,
     after: u16,
@@ -31,7 +31,7 @@ pub(crate) struct Found {
 }
 
 impl Operation for GetObjectAttributes {
-    type Reply = Found;
+    type Reply = AttributesReply;
 
     fn parse(request: &S3Request) -> Result<Self, S3Error> {
         Ok(Self {
@@ -43,7 +43,7 @@ impl Operation for GetObjectAttributes {
         })
     }
 
-    async fn run(self, cx: &mut OpContext) -> Result<Found, S3Error> {
+    async fn run(self, cx: &mut OpContext) -> Result<AttributesReply, S3Error> {
         let Self { named, wanted, after, limit, customer } = self;
         // Request one more part than the client wants, to find out whether there are more.
         let parts = if wanted.parts {
@@ -53,11 +53,11 @@ impl Operation for GetObjectAttributes {
         };
         let read = named.look_up(cx, LookupPurpose::Attributes, parts).await?;
         check_read_key(read.info.encryption.as_ref(), customer.as_ref())?;
-        Ok(Found { read, wanted, after, limit })
+        Ok(AttributesReply { read, wanted, after, limit })
     }
 
-    fn render(found: Found) -> Reply {
-        let Found { read, wanted, after, limit } = found;
+    fn render(found: AttributesReply) -> Reply {
+        let AttributesReply { read, wanted, after, limit } = found;
         let info = read.info;
         let limit_parts = usize::from(limit);
         let parts = info.parts.filter(|_| wanted.parts).map(|total| ObjectParts {

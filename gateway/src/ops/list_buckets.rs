@@ -2,7 +2,7 @@
 
 use gateway_core::listing::{self, ContinuationToken, PageStart};
 use gateway_core::xml::{ListBucketsResult, ListedBucket, Owner};
-use gateway_core::{S3Error, listing::ListBuckets as Asked};
+use gateway_core::{S3Error, listing::ListBuckets as Parameters};
 use http::StatusCode;
 use rpc::CallError;
 
@@ -12,7 +12,7 @@ use crate::operation::{Operation, S3Request};
 use crate::rejections::call_failed;
 use crate::reply::{self, Reply};
 
-pub(crate) struct ListBuckets(Asked);
+pub(crate) struct ListBuckets(Parameters);
 
 impl Operation for ListBuckets {
     type Reply = ListBucketsResult;
@@ -22,7 +22,7 @@ impl Operation for ListBuckets {
     }
 
     async fn run(self, cx: &mut OpContext) -> Result<ListBucketsResult, S3Error> {
-        let Asked { prefix, max_buckets, region, .. } = &self.0;
+        let Parameters { prefix, max_buckets, region, .. } = &self.0;
         let request = om_api::ListBuckets {
             by: cx.by(),
             prefix: prefix.clone().unwrap_or_default(),

@@ -1,7 +1,7 @@
 //! `ListMultipartUploads`.
 
 use gateway_core::S3Error;
-use gateway_core::listing::ListMultipartUploads as Asked;
+use gateway_core::listing::ListMultipartUploads as Parameters;
 use gateway_core::xml::{ListMultipartUploadsResult, Listed, ListedUpload};
 use http::StatusCode;
 use om_api::{BucketPurpose, ListUploads, UploadPage, UploadSummary};
@@ -17,14 +17,14 @@ use crate::reply::{self, Reply};
 
 pub(crate) struct ListMultipartUploads {
     bucket: BucketPath,
-    asked: Asked,
+    asked: Parameters,
 }
 
 impl Operation for ListMultipartUploads {
     type Reply = String;
 
     fn parse(request: &S3Request) -> Result<Self, S3Error> {
-        Ok(Self { bucket: request.bucket()?, asked: Asked::parse(request.query())? })
+        Ok(Self { bucket: request.bucket()?, asked: Parameters::parse(request.query())? })
     }
 
     async fn run(self, cx: &mut OpContext) -> Result<String, S3Error> {
@@ -50,7 +50,7 @@ impl Operation for ListMultipartUploads {
 
 impl ListMultipartUploads {
     async fn list(&self, cx: &OpContext) -> Result<UploadPage, S3Error> {
-        let Asked { scope, key_marker, upload_id_marker } = &self.asked;
+        let Parameters { scope, key_marker, upload_id_marker } = &self.asked;
         if scope.max_keys == 0 {
             get_bucket(cx, &self.bucket, BucketPurpose::Head).await?;
             return Ok(UploadPage {

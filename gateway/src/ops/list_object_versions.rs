@@ -1,7 +1,7 @@
 //! `ListObjectVersions`.
 
 use gateway_core::S3Error;
-use gateway_core::listing::ListObjectVersions as Asked;
+use gateway_core::listing::ListObjectVersions as Parameters;
 use gateway_core::xml::{
     ListObjectVersionsResult, Listed, ListedMarker, ListedVersion, VersionKind,
 };
@@ -20,14 +20,14 @@ use crate::reply::{self, Reply};
 
 pub(crate) struct ListObjectVersions {
     bucket: BucketPath,
-    asked: Asked,
+    asked: Parameters,
 }
 
 impl Operation for ListObjectVersions {
     type Reply = String;
 
     fn parse(request: &S3Request) -> Result<Self, S3Error> {
-        Ok(Self { bucket: request.bucket()?, asked: Asked::parse(request.query())? })
+        Ok(Self { bucket: request.bucket()?, asked: Parameters::parse(request.query())? })
     }
 
     async fn run(self, cx: &mut OpContext) -> Result<String, S3Error> {

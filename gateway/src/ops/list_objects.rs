@@ -1,7 +1,7 @@
 //! `ListObjects`, the first version of the operation.
 
 use gateway_core::S3Error;
-use gateway_core::listing::ListObjects as Asked;
+use gateway_core::listing::ListObjects as Parameters;
 use gateway_core::xml::ListObjectsResult;
 use http::StatusCode;
 use types::BucketPath;
@@ -13,14 +13,14 @@ use crate::reply::{self, Reply};
 
 pub(crate) struct ListObjects {
     bucket: BucketPath,
-    asked: Asked,
+    asked: Parameters,
 }
 
 impl Operation for ListObjects {
     type Reply = String;
 
     fn parse(request: &S3Request) -> Result<Self, S3Error> {
-        Ok(Self { bucket: request.bucket()?, asked: Asked::parse(request.query())? })
+        Ok(Self { bucket: request.bucket()?, asked: Parameters::parse(request.query())? })
     }
 
     async fn run(self, cx: &mut OpContext) -> Result<String, S3Error> {

@@ -1,7 +1,7 @@
 //! `ListObjectsV2`.
 
 use gateway_core::S3Error;
-use gateway_core::listing::{ContinuationToken, ListObjectsV2 as Asked};
+use gateway_core::listing::{ContinuationToken, ListObjectsV2 as Parameters};
 use gateway_core::xml::ListObjectsV2Result;
 use http::StatusCode;
 use types::BucketPath;
@@ -13,14 +13,14 @@ use crate::reply::{self, Reply};
 
 pub(crate) struct ListObjectsV2 {
     bucket: BucketPath,
-    asked: Asked,
+    asked: Parameters,
 }
 
 impl Operation for ListObjectsV2 {
     type Reply = String;
 
     fn parse(request: &S3Request) -> Result<Self, S3Error> {
-        Ok(Self { bucket: request.bucket()?, asked: Asked::parse(request.query())? })
+        Ok(Self { bucket: request.bucket()?, asked: Parameters::parse(request.query())? })
     }
 
     async fn run(self, cx: &mut OpContext) -> Result<String, S3Error> {

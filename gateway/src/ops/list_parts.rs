@@ -2,7 +2,7 @@
 
 use gateway_core::S3Error;
 use gateway_core::encryption::CustomerKey;
-use gateway_core::listing::ListParts as Asked;
+use gateway_core::listing::ListParts as Parameters;
 use gateway_core::xml::{ListPartsResult, ListedPart};
 use http::StatusCode;
 use om_api::{LifecycleEnd, PartPage, UploadRejected};
@@ -21,7 +21,7 @@ pub(crate) struct ListParts {
     bucket: BucketPath,
     key: ObjectKey,
     upload: UploadId,
-    asked: Asked,
+    asked: Parameters,
     customer: Option<CustomerKey>,
 }
 
@@ -31,7 +31,7 @@ impl Operation for ListParts {
     fn parse(request: &S3Request) -> Result<Self, S3Error> {
         let (bucket, key, upload) = (request.bucket()?, request.key()?, upload_id(request)?);
         let customer = CustomerKey::of_object(request)?;
-        Ok(Self { bucket, key, upload, asked: Asked::parse(request.query())?, customer })
+        Ok(Self { bucket, key, upload, asked: Parameters::parse(request.query())?, customer })
     }
 
     async fn run(self, cx: &mut OpContext) -> Result<Self::Reply, S3Error> {

@@ -44,7 +44,7 @@ pub(super) struct Reading {
 }
 
 /// An object and the information that the response needs.
-pub(crate) struct Found {
+pub(crate) struct ObjectReply {
     pub(super) read: ObjectRead,
     /// Byte range in the response. `None` if there are no bytes to send.
     pub(super) range: Option<ByteRange>,
@@ -88,18 +88,22 @@ impl Reading {
 
     /// Asks the OM for the object, and checks the conditions and the range. `blocks` says whether
     /// the OM must also return the location of the bytes.
-    pub(super) async fn look_up(self, cx: &OpContext, blocks: Blocks) -> Result<Found, S3Error> {
+    pub(super) async fn look_up(
+        self,
+        cx: &OpContext,
+        blocks: Blocks,
+    ) -> Result<ObjectReply, S3Error> {
         let read = self.ask(cx, blocks).await?;
-        self.judge(cx, blocks, read).await
+        self.check_object(cx, blocks, read).await
     }
 
     /// Checks an object that the OM returned. This is the second half of [`Reading::look_up`].
-    pub(super) async fn judge(
+    pub(super) async fn check_object(
         mut self,
         cx: &OpContext,
         blocks: Blocks,
         mut read: ObjectRead,
-    ) -> Result<Found, S3Error> {
+    ) -> Result<ObjectReply, S3Error> {
         if let (RequestedBytes::Range(_), Some(state)) = (self.wanted, self.if_range)
             && !state.matches(read.info.etag, read.info.last_modified)
         {
@@ -129,7 +133,7 @@ impl Reading {
             RequestedBytes::Part(part) => part_range(info, part)?,
         };
         let Self { wanted, overrides, shows_checksum, customer, .. } = self;
-        Ok(Found { range, wanted, overrides, shows_checksum, customer, read })
+        Ok(ObjectReply { range, wanted, overrides, shows_checksum, customer, read })
     }
 
     pub(super) async fn ask(&self, cx: &OpContext, blocks: Blocks) -> Result<ObjectRead, S3Error> {
@@ -258,7 +262,7 @@ fn write_lock(headers: &mut HeaderMap, lock: ObjectLock) {
     }
 }
 
-impl Found {
+impl ObjectReply {
     /// Returns the response with this body. For HEAD, the body is empty, but the headers are the
     /// same as for GET.
     pub(super) fn into_reply(self, body: ReplyBody) -> Reply {

@@ -43,7 +43,8 @@ impl Operation for PutBucketVersioning {
             Err(CallError::Rejected(SetVersioningRejected::HasObjectLock)) => {
                 Err(S3Error::with_message(
                     S3ErrorCode::InvalidBucketState,
-                    "An Object Lock configuration is present on this bucket, so the versioning state cannot be changed.",
+                    "An Object Lock configuration is present on this bucket, so the versioning \
+                     state cannot be changed.",
                 ))
             }
             Err(CallError::Rejected(SetVersioningRejected::FileSystem)) => Err(no_versions()),

@@ -53,7 +53,8 @@ impl Operation for PutObject {
         let lock = lock::parse_headers(request)?;
         if lock.is_some() && !plan.has_integrity() {
             return Err(S3Error::invalid_request(
-                "Content-MD5 OR x-amz-checksum- HTTP header is required for Put Object requests with Object Lock parameters",
+                "Content-MD5 OR x-amz-checksum- HTTP header is required for Put Object requests \
+                 with Object Lock parameters",
             ));
         }
         // Like S3, compute this checksum if the client requests none. It costs almost nothing, and

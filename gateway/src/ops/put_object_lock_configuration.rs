@@ -43,7 +43,8 @@ impl Operation for PutObjectLockConfiguration {
             Err(CallError::Rejected(SetBucketLockRejected::NotVersioned)) => {
                 Err(S3Error::with_message(
                     S3ErrorCode::InvalidBucketState,
-                    "Versioning must be 'Enabled' on the bucket to apply a Object Lock configuration",
+                    "Versioning must be 'Enabled' on the bucket to apply a Object Lock \
+                     configuration",
                 ))
             }
             Err(CallError::Rejected(SetBucketLockRejected::FileSystem)) => Err(no_versions()),

@@ -85,7 +85,8 @@ pub(super) async fn move_bytes(
 pub(super) fn source_is_marker(source: &CopySource) -> S3Error {
     match source.version {
         Some(_) => S3Error::invalid_request(
-            "The source of a copy request may not specifically refer to a delete marker by version id.",
+            "The source of a copy request may not specifically refer to a delete marker by \
+             version id.",
         ),
         None => no_such_key(&source.key),
     }
@@ -93,6 +94,7 @@ pub(super) fn source_is_marker(source: &CopySource) -> S3Error {
 
 pub(super) fn source_too_large() -> S3Error {
     S3Error::invalid_request(
-        "The specified copy source is larger than the maximum allowable size for a copy source: 5368709120",
+        "The specified copy source is larger than the maximum allowable size for a copy source: \
+         5368709120",
     )
 }

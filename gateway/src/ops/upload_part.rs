@@ -16,7 +16,7 @@ use super::encryption::{ResponseEncryption, Sealing, check_key, rejected};
 use super::list_parts::{Purpose, list_parts};
 use super::put_object::{MAX_PUT, NEVER_OPENED, allowed};
 use crate::context::OpContext;
-use crate::data::{BlockSink, MemoryReservation, UploadFacts, receive};
+use crate::data::{BlockSink, MemoryReservation, UploadProperties, receive};
 use crate::operation::{Operation, S3Request};
 use crate::rejections::{call_failed, no_blocks, no_such_upload, quota_exceeded, storage_full};
 use crate::reply::{self, Reply};
@@ -88,9 +88,9 @@ impl Operation for UploadPart {
     }
 
     async fn run(mut self, cx: &mut OpContext) -> Result<Uploaded, S3Error> {
-        let facts = upload_facts(cx, &self.target).await?;
-        check_key(facts.encryption.as_ref(), self.customer.as_ref())?;
-        self.agree_on_checksum(facts.checksum)?;
+        let properties = upload_properties(cx, &self.target).await?;
+        check_key(properties.encryption.as_ref(), self.customer.as_ref())?;
+        self.agree_on_checksum(properties.checksum)?;
         let reservation =
             cx.reserve_for_upload(self.plan.length(), may_write(cx, &self.target)).await?;
         let (mut sink, sealing) =
@@ -142,7 +142,8 @@ impl UploadPart {
             Some(brought) if brought != wanted => {
                 let name = |algorithm| xml::algorithm_name(algorithm).to_ascii_lowercase();
                 Err(S3Error::invalid_request(format!(
-                    "Checksum Type mismatch occurred, expected checksum Type: {}, actual checksum Type: {}",
+                    "Checksum Type mismatch occurred, expected checksum Type: {}, actual checksum \
+                     Type: {}",
                     name(wanted),
                     name(brought)
                 )))
@@ -158,10 +159,10 @@ impl UploadPart {
 
 /// Returns the properties of an upload. They never change, so they are cached after the first
 /// request to the OM.
-pub(super) async fn upload_facts(
+pub(super) async fn upload_properties(
     cx: &OpContext,
     target: &PartTarget,
-) -> Result<UploadFacts, S3Error> {
+) -> Result<UploadProperties, S3Error> {
     if let Some(known) = cx.shared.uploads.get(target.upload) {
         return Ok(known);
     }
@@ -170,9 +171,10 @@ pub(super) async fn upload_facts(
     if page.upload.completed.is_some() {
         return Err(no_such_upload(target.upload));
     }
-    let facts = UploadFacts { checksum: page.upload.checksum, encryption: page.upload.encryption };
-    cx.shared.uploads.put(target.upload, facts.clone());
-    Ok(facts)
+    let properties =
+        UploadProperties { checksum: page.upload.checksum, encryption: page.upload.encryption };
+    cx.shared.uploads.put(target.upload, properties.clone());
+    Ok(properties)
 }
 
 /// Opens a write session for a part. Also returns how to encrypt the part, if the upload is

@@ -21,7 +21,9 @@ use super::put_object::MAX_PUT;
 use super::source::{
     Moved, look_up_source, move_bytes, parse_source, source_is_marker, source_too_large,
 };
-use super::upload_part::{DEFAULT_CHECKSUM, PartTarget, commit, may_write, open, upload_facts};
+use super::upload_part::{
+    DEFAULT_CHECKSUM, PartTarget, commit, may_write, open, upload_properties,
+};
 use crate::context::OpContext;
 use crate::data::{ObjectSource, ReadObject};
 use crate::operation::{Operation, S3Request};
@@ -61,11 +63,12 @@ impl Operation for UploadPartCopy {
     }
 
     async fn run(self, cx: &mut OpContext) -> Result<Copied, S3Error> {
-        let facts = upload_facts(cx, &self.target).await?;
-        check_key(facts.encryption.as_ref(), self.customer.as_ref())?;
-        let algorithm = facts.checksum.map(|(algorithm, _)| algorithm);
+        let properties = upload_properties(cx, &self.target).await?;
+        check_key(properties.encryption.as_ref(), self.customer.as_ref())?;
+        let algorithm = properties.checksum.map(|(algorithm, _)| algorithm);
         // In these cases, the OM would refuse to share blocks, so do not ask it.
-        if algorithm.is_some() || facts.encryption.is_some() || self.source_customer.is_some() {
+        if algorithm.is_some() || properties.encryption.is_some() || self.source_customer.is_some()
+        {
             return self.copy_bytes(cx, algorithm).await;
         }
         let request = CopyPart {

@@ -141,7 +141,7 @@ async fn read(
         check_key(found.info.encryption.as_ref(), reading.customer.as_ref())?;
         return Ok(moved(StatusCode::MOVED_PERMANENTLY, target));
     }
-    let mut found = reading.judge(cx, blocks, found).await?;
+    let mut found = reading.check_object(cx, blocks, found).await?;
     if is_head {
         return Ok(found.into_reply(ReplyBody::empty()));
     }

@@ -232,80 +232,92 @@ impl Names {
 
 impl Command<'_> {
     async fn run(&self, kind: Kind, body: RequestBody) -> Result<ResponseBody, Refusal> {
-        use RequestBody as Asked;
+        use RequestBody as Requested;
         use ResponseBody as Answer;
         Ok(match body {
-            Asked::ServiceList(_) => Answer::ServiceList(self.list_services().await),
-            Asked::CreateVolume(request) => {
+            Requested::ServiceList(_) => Answer::ServiceList(self.list_services().await),
+            Requested::CreateVolume(request) => {
                 Answer::CreateVolume(self.create_volume(request).await?)
             }
-            Asked::SetVolumeProperty(request) => {
+            Requested::SetVolumeProperty(request) => {
                 Answer::SetVolumeProperty(self.set_volume(request).await?)
             }
-            Asked::InfoVolume(request) => Answer::InfoVolume(self.get_volume(&request).await?),
-            Asked::DeleteVolume(request) => {
+            Requested::InfoVolume(request) => Answer::InfoVolume(self.get_volume(&request).await?),
+            Requested::DeleteVolume(request) => {
                 Answer::DeleteVolume(self.delete_volume(&request).await?)
             }
-            Asked::ListVolumes(request) => Answer::ListVolumes(self.list_volumes(request).await?),
-            Asked::CreateBucket(request) => {
+            Requested::ListVolumes(request) => {
+                Answer::ListVolumes(self.list_volumes(request).await?)
+            }
+            Requested::CreateBucket(request) => {
                 Answer::CreateBucket(self.create_bucket(request).await?)
             }
-            Asked::InfoBucket(request) => Answer::InfoBucket(self.get_bucket(&request).await?),
-            Asked::SetBucketProperty(request) => {
+            Requested::InfoBucket(request) => Answer::InfoBucket(self.get_bucket(&request).await?),
+            Requested::SetBucketProperty(request) => {
                 Answer::SetBucketProperty(self.set_bucket(request).await?)
             }
-            Asked::DeleteBucket(request) => {
+            Requested::DeleteBucket(request) => {
                 Answer::DeleteBucket(self.delete_bucket(&request).await?)
             }
-            Asked::ListBuckets(request) => Answer::ListBuckets(self.list_buckets(request).await?),
-            Asked::CreateKey(request) => Answer::CreateKey(self.create_key(request.args).await?),
-            Asked::LookupKey(request) => Answer::LookupKey(self.look_up_key(request.args).await?),
-            Asked::RenameKey(request) => Answer::RenameKey(self.rename(request).await?),
-            Asked::DeleteKey(request) => Answer::DeleteKey(self.delete_key(request.args).await?),
-            Asked::ListKeys(request) if kind == Kind::ListKeysLight => {
+            Requested::ListBuckets(request) => {
+                Answer::ListBuckets(self.list_buckets(request).await?)
+            }
+            Requested::CreateKey(request) => {
+                Answer::CreateKey(self.create_key(request.args).await?)
+            }
+            Requested::LookupKey(request) => {
+                Answer::LookupKey(self.look_up_key(request.args).await?)
+            }
+            Requested::RenameKey(request) => Answer::RenameKey(self.rename(request).await?),
+            Requested::DeleteKey(request) => {
+                Answer::DeleteKey(self.delete_key(request.args).await?)
+            }
+            Requested::ListKeys(request) if kind == Kind::ListKeysLight => {
                 Answer::ListKeysLight(self.list_keys(request).await?.into_light())
             }
-            Asked::ListKeys(request) => {
+            Requested::ListKeys(request) => {
                 Answer::ListKeys(self.list_keys(request).await?.into_keys())
             }
-            Asked::CommitKey(request) => Answer::CommitKey(self.commit(request).await?),
-            Asked::AllocateBlock(request) => Answer::AllocateBlock(self.allocate(&request).await?),
-            Asked::DeleteKeys(request) => Answer::DeleteKeys(self.delete_keys(request).await?),
-            Asked::GetDelegationToken(request) => {
+            Requested::CommitKey(request) => Answer::CommitKey(self.commit(request).await?),
+            Requested::AllocateBlock(request) => {
+                Answer::AllocateBlock(self.allocate(&request).await?)
+            }
+            Requested::DeleteKeys(request) => Answer::DeleteKeys(self.delete_keys(request).await?),
+            Requested::GetDelegationToken(request) => {
                 Answer::GetDelegationToken(self.get_token(request).await?)
             }
-            Asked::RenewDelegationToken(request) => {
+            Requested::RenewDelegationToken(request) => {
                 Answer::RenewDelegationToken(self.renew_token(&request).await?)
             }
-            Asked::CancelDelegationToken(request) => {
+            Requested::CancelDelegationToken(request) => {
                 Answer::CancelDelegationToken(self.cancel_token(&request).await?)
             }
-            Asked::GetFileStatus(request) => {
+            Requested::GetFileStatus(request) => {
                 Answer::GetFileStatus(self.get_status(request.args).await?)
             }
-            Asked::CreateDirectory(request) => {
+            Requested::CreateDirectory(request) => {
                 Answer::CreateDirectory(self.create_directory(&request.args).await?)
             }
-            Asked::CreateFile(request) => Answer::CreateFile(self.create_file(request).await?),
-            Asked::LookupFile(request) => {
+            Requested::CreateFile(request) => Answer::CreateFile(self.create_file(request).await?),
+            Requested::LookupFile(request) => {
                 Answer::LookupFile(self.look_up_file(request.args).await?)
             }
-            Asked::ListStatus(request) if kind == Kind::ListStatusLight => {
+            Requested::ListStatus(request) if kind == Kind::ListStatusLight => {
                 Answer::ListStatusLight(self.list_status(request).await?.into_light())
             }
-            Asked::ListStatus(request) => {
+            Requested::ListStatus(request) => {
                 Answer::ListStatus(self.list_status(request).await?.into_statuses())
             }
-            Asked::AddAcl(request) => Answer::AddAcl(self.change_acl("AddAcl", request).await?),
-            Asked::RemoveAcl(request) => {
+            Requested::AddAcl(request) => Answer::AddAcl(self.change_acl("AddAcl", request).await?),
+            Requested::RemoveAcl(request) => {
                 Answer::RemoveAcl(self.change_acl("RemoveAcl", request).await?)
             }
-            Asked::SetAcl(request) => Answer::SetAcl(self.set_acl(request).await?),
-            Asked::GetAcl(request) => Answer::GetAcl(self.get_acl(&request).await?),
-            Asked::GetKeyInfo(request) => {
+            Requested::SetAcl(request) => Answer::SetAcl(self.set_acl(request).await?),
+            Requested::GetAcl(request) => Answer::GetAcl(self.get_acl(&request).await?),
+            Requested::GetKeyInfo(request) => {
                 Answer::GetKeyInfo(self.get_key_info(request.args).await?)
             }
-            Asked::SetTimes(request) => Answer::SetTimes(self.set_times(request).await?),
+            Requested::SetTimes(request) => Answer::SetTimes(self.set_times(request).await?),
         })
     }
 }

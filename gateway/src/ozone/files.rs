@@ -24,7 +24,7 @@ use super::refusal::{Refusal, commit_refused, failed, open_refused};
 
 /// The entry at a path.
 #[derive(Debug)]
-pub(super) enum Found {
+pub(super) enum PathTarget {
     /// The bucket itself.
     Root,
     File(Box<ObjectRead>),
@@ -32,7 +32,7 @@ pub(super) enum Found {
     Directory(Option<Box<ObjectInfo>>),
 }
 
-impl Found {
+impl PathTarget {
     pub(super) fn is_directory(&self) -> bool {
         matches!(self, Self::Root | Self::Directory(_))
     }
@@ -45,19 +45,19 @@ impl Command<'_> {
         bucket: &Bucket,
         path: &FilePath,
         wanted: BlockSelection,
-    ) -> Result<Option<Found>, Refusal> {
+    ) -> Result<Option<PathTarget>, Refusal> {
         let (Some(file), Some(directory)) = (path.file_key(), path.directory_key()) else {
-            return Ok(Some(Found::Root));
+            return Ok(Some(PathTarget::Root));
         };
         if let Some(read) = self.look_up(&bucket.path, &file, wanted, None).await? {
-            return Ok(Some(Found::File(Box::new(read))));
+            return Ok(Some(PathTarget::File(Box::new(read))));
         }
         let own = self.look_up(&bucket.path, &directory, BlockSelection::None, None).await?;
         if let Some(read) = own {
-            return Ok(Some(Found::Directory(Some(Box::new(read.info)))));
+            return Ok(Some(PathTarget::Directory(Some(Box::new(read.info)))));
         }
         if !bucket.has_directories() && self.has_keys(bucket, &directory).await? {
-            return Ok(Some(Found::Directory(None)));
+            return Ok(Some(PathTarget::Directory(None)));
         }
         Ok(None)
     }
@@ -104,11 +104,16 @@ impl Command<'_> {
         Ok(StatusFound { status: self.status(&bucket, &path, &found) })
     }
 
-    pub(super) fn status(&self, bucket: &Bucket, path: &FilePath, found: &Found) -> FileStatus {
+    pub(super) fn status(
+        &self,
+        bucket: &Bucket,
+        path: &FilePath,
+        found: &PathTarget,
+    ) -> FileStatus {
         let info = match found {
-            Found::Root => None,
-            Found::File(read) => Some(self.key_info(bucket, path.as_str(), &read.info)),
-            Found::Directory(info) => Some(self.directory_info(bucket, path, info.as_deref())),
+            PathTarget::Root => None,
+            PathTarget::File(read) => Some(self.key_info(bucket, path.as_str(), &read.info)),
+            PathTarget::Directory(info) => Some(self.directory_info(bucket, path, info.as_deref())),
         };
         FileStatus {
             info,
@@ -172,7 +177,7 @@ impl Command<'_> {
         let bucket = self.bucket(&args.volume, &args.bucket).await?;
         let path = FilePath::parse(&args.key)?;
         match (self.find(&bucket, &path, BlockSelection::None).await?, path.file_key()) {
-            (Some(Found::File(read)), Some(key)) => {
+            (Some(PathTarget::File(read)), Some(key)) => {
                 Ok(FileFound { info: Some(self.located_info(&bucket, &key, &read)) })
             }
             (Some(_), _) => {
@@ -193,8 +198,8 @@ impl Command<'_> {
             Refusal::new(Status::FileAlreadyExists, format!("{} is a file", path.as_str()))
         };
         match self.find(&bucket, &path, BlockSelection::None).await? {
-            Some(Found::File(_)) => return Err(is_file(&path)),
-            Some(Found::Root | Found::Directory(_)) => return Err(exists()),
+            Some(PathTarget::File(_)) => return Err(is_file(&path)),
+            Some(PathTarget::Root | PathTarget::Directory(_)) => return Err(exists()),
             None => {}
         }
         let Some(key) = path.directory_key() else { return Err(exists()) };
@@ -269,9 +274,9 @@ impl Command<'_> {
         let path = FilePath::parse(&args.key)?;
         let missing = || Refusal::new(Status::KeyNotFound, format!("{} not found", path.as_str()));
         let key = match self.find(&bucket, &path, BlockSelection::None).await? {
-            Some(Found::File(_)) => path.file_key(),
-            Some(Found::Directory(_)) => path.directory_key(),
-            Some(Found::Root) => {
+            Some(PathTarget::File(_)) => path.file_key(),
+            Some(PathTarget::Directory(_)) => path.directory_key(),
+            Some(PathTarget::Root) => {
                 return Err(Refusal::not_supported("changing a bucket's modification time"));
             }
             None => None,

@@ -15,7 +15,7 @@ use rpc::CallError;
 use types::ObjectKey;
 
 use super::call::{Bucket, Command, refused};
-use super::files::Found;
+use super::files::PathTarget;
 use super::refusal::{Refusal, conflict, failed};
 
 /// Maximum number of keys that one request deletes.
@@ -49,7 +49,9 @@ impl Command<'_> {
         let path = FilePath::parse(&args.key)?;
         let found = self.find(&bucket, &path, BlockSelection::None).await?;
         let info = match (&found, path.file_key()) {
-            (Some(Found::File(read)), Some(key)) => Some(self.located_info(&bucket, &key, read)),
+            (Some(PathTarget::File(read)), Some(key)) => {
+                Some(self.located_info(&bucket, &key, read))
+            }
             (Some(found), _) => self.status(&bucket, &path, found).info,
             (None, _) => None,
         };
@@ -71,8 +73,8 @@ impl Command<'_> {
         }
         // Renaming to an existing directory moves the source into it, as `mv` does.
         let target = match self.find(&bucket, &target, BlockSelection::None).await? {
-            Some(Found::File(_)) => return Err(exists(&target)),
-            Some(Found::Root | Found::Directory(_)) => target.child(source.name())?,
+            Some(PathTarget::File(_)) => return Err(exists(&target)),
+            Some(PathTarget::Root | PathTarget::Directory(_)) => target.child(source.name())?,
             None => {
                 self.check_parent(&bucket, &target).await?;
                 target
@@ -160,9 +162,9 @@ impl Command<'_> {
         let key = if bucket.has_directories() {
             let path = FilePath::parse(name)?;
             match self.find(bucket, &path, BlockSelection::None).await? {
-                Some(Found::File(_)) => path.file_key(),
-                Some(Found::Directory(_)) => path.directory_key(),
-                Some(Found::Root) | None => None,
+                Some(PathTarget::File(_)) => path.file_key(),
+                Some(PathTarget::Directory(_)) => path.directory_key(),
+                Some(PathTarget::Root) | None => None,
             }
         } else {
             Some(parse_key(name)?)

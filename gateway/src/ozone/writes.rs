@@ -41,7 +41,7 @@ use types::{BucketPath, ETag, Md5, ObjectKey};
 use super::FrontEnd;
 use super::call::{Bucket, Command};
 use super::data::WRITE_BLOCK;
-use super::files::{Found, plain_info};
+use super::files::{PathTarget, plain_info};
 use super::keys::parse_key;
 use super::refusal::{Refusal, commit_refused, open_refused};
 use crate::context::{CallIds, OpContext, Shared};
@@ -403,19 +403,21 @@ impl Command<'_> {
             Refusal::new(Status::NotAFile, format!("{} is a {what}", path.as_str()))
         };
         match self.find(&bucket, &path, BlockSelection::None).await? {
-            Some(Found::File(_)) if !overwrite => {
+            Some(PathTarget::File(_)) if !overwrite => {
                 let text = format!("the file {} already exists", path.as_str());
                 return Err(Refusal::new(Status::FileAlreadyExists, text));
             }
-            Some(Found::Root | Found::Directory(_)) => return Err(not_a_file(&path, "directory")),
-            Some(Found::File(_)) | None => {}
+            Some(PathTarget::Root | PathTarget::Directory(_)) => {
+                return Err(not_a_file(&path, "directory"));
+            }
+            Some(PathTarget::File(_)) | None => {}
         }
         if !bucket.has_directories() {
             self.check_parents(&bucket, &path, |parent| not_a_file(parent, "file")).await?;
         }
         if let (false, Some(parent)) = (recursive, path.parent()) {
             match self.find(&bucket, &parent, BlockSelection::None).await? {
-                Some(Found::File(_)) => return Err(not_a_file(&parent, "file")),
+                Some(PathTarget::File(_)) => return Err(not_a_file(&parent, "file")),
                 Some(_) => {}
                 None => {
                     let text = format!("directory {} does not exist", parent.as_str());

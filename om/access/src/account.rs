@@ -10,7 +10,7 @@ use types::{BucketPath, VolumeName};
 
 use super::identity::{Identity, Member};
 use super::native::{RequiredRight, match_native_acls, required_right};
-use super::{Denied, RequestFacts};
+use super::{Denied, RequestProperties};
 
 /// An action that does not affect an existing bucket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -70,7 +70,7 @@ pub fn administer(
     identity: &Identity,
     action: AdminAction<'_>,
     of: Option<&UserId>,
-    facts: &RequestFacts<'_>,
+    properties: &RequestProperties<'_>,
 ) -> Result<(), Denied> {
     let account = match identity {
         Identity::System => return Ok(()),
@@ -87,9 +87,9 @@ pub fn administer(
             let is_of_account =
                 matches!(action, AdminAction::GetAccountBlock | AdminAction::PutAccountBlock);
             if is_of_account && of != Some(&member.account.id) {
-                administer(identity, AdminAction::Administer, None, facts)?;
+                administer(identity, AdminAction::Administer, None, properties)?;
             }
-            allow(evaluate(identity, member, action, facts, |decision| decision.is_allowed))?;
+            allow(evaluate(identity, member, action, properties, |decision| decision.is_allowed))?;
             &member.account
         }
     };
@@ -113,13 +113,17 @@ pub fn administer(
 
 /// Explains to administrators why [`administer`] denied the action. Requesters must not see the
 /// explanation, because it reveals policies.
-pub fn explain(identity: &Identity, action: AdminAction<'_>, facts: &RequestFacts<'_>) -> String {
+pub fn explain(
+    identity: &Identity,
+    action: AdminAction<'_>,
+    properties: &RequestProperties<'_>,
+) -> String {
     let (name, _) = action.named(identity.home());
     let why = match identity {
         Identity::Member(member) if !credential_allows(member, action) => {
             "this type of temporary credential does not permit the action".to_owned()
         }
-        Identity::Member(member) => evaluate(identity, member, action, facts, |decision| {
+        Identity::Member(member) => evaluate(identity, member, action, properties, |decision| {
             let is_not_theirs =
                 "policies allow it, but it requires the root user or a cluster administrator";
             if decision.is_allowed { is_not_theirs.to_owned() } else { decision.reason.to_string() }
@@ -200,11 +204,11 @@ pub fn authorize_volume_acl(
     action: VolumeAclAction,
     owner: Option<&UserId>,
     acl: &NativeAcl,
-    facts: &RequestFacts<'_>,
+    properties: &RequestProperties<'_>,
 ) -> Result<(), Denied> {
     let given = action.match_acl(acl, identity, &identity.principal());
     let is_owner = identity.is_root() && identity.user_id().is_some_and(|id| Some(id) == owner);
-    let administers = administer(identity, AdminAction::Administer, None, facts).is_ok();
+    let administers = administer(identity, AdminAction::Administer, None, properties).is_ok();
     allow(match identity {
         Identity::System => true,
         Identity::Anonymous | Identity::LogDelivery(_) => false,
@@ -225,7 +229,7 @@ pub fn authorize_volume_acl(
                     given.or_else(|| administers.then_some(PrincipalMatch::Exact)),
                 ),
             };
-            let context = facts.context(identity, &member.caller, None, None, None);
+            let context = properties.context(identity, &member.caller, None, None, None);
             let asked = (Action::Other(action.name()), &Resource::store());
             evaluate_for_owner(member, asked, &context, owner, granted, |decision| {
                 decision.is_allowed
@@ -262,12 +266,12 @@ pub fn authorize_iam(
     action: &str,
     arn: &str,
     more: &[(String, Vec<String>)],
-    facts: &RequestFacts<'_>,
+    properties: &RequestProperties<'_>,
 ) -> Result<(), Denied> {
     match identity {
         Identity::System | Identity::User(_) => Ok(()),
         Identity::Member(member) => {
-            allow(evaluate_iam(identity, member, action, arn, more, facts, |decision| {
+            allow(evaluate_iam(identity, member, action, arn, more, properties, |decision| {
                 decision.is_allowed
             }))
         }
@@ -281,11 +285,11 @@ pub fn explain_iam(
     action: &str,
     arn: &str,
     more: &[(String, Vec<String>)],
-    facts: &RequestFacts<'_>,
+    properties: &RequestProperties<'_>,
 ) -> String {
     let why = match identity {
         Identity::Member(member) => {
-            evaluate_iam(identity, member, action, arn, more, facts, |decision| {
+            evaluate_iam(identity, member, action, arn, more, properties, |decision| {
                 decision.reason.to_string()
             })
         }
@@ -302,12 +306,12 @@ fn evaluate_iam<T>(
     action: &str,
     arn: &str,
     more: &[(String, Vec<String>)],
-    facts: &RequestFacts<'_>,
+    properties: &RequestProperties<'_>,
     map: impl FnOnce(Decision<'_>) -> T,
 ) -> T {
     let resource = Resource::arn(arn).unwrap_or_else(Resource::store);
-    let tags = facts.tags;
-    let mut context = facts.context(identity, &member.caller, None, None, None);
+    let tags = properties.tags;
+    let mut context = properties.context(identity, &member.caller, None, None, None);
     for (key, values) in more {
         context.set_foreign(key, values.iter().map(String::as_str));
     }
@@ -327,17 +331,17 @@ fn evaluate<T>(
     identity: &Identity,
     member: &Member,
     action: AdminAction<'_>,
-    facts: &RequestFacts<'_>,
+    properties: &RequestProperties<'_>,
     map: impl FnOnce(Decision<'_>) -> T,
 ) -> T {
     let (name, resource) = action.named(member.account.home());
     let granted =
-        facts.volume.and_then(|acl| match_volume_acl(acl, identity, &member.caller, action));
+        properties.volume.and_then(|acl| match_volume_acl(acl, identity, &member.caller, action));
     evaluate_resource(
         member,
         name,
         &resource,
-        &facts.context(identity, &member.caller, None, None, None),
+        &properties.context(identity, &member.caller, None, None, None),
         granted,
         map,
     )
@@ -404,7 +408,7 @@ pub fn authorize_assume_role(
     how: Sts<'_>,
     tags: &[(String, String)],
     more: &[(String, Vec<String>)],
-    facts: &RequestFacts<'_>,
+    properties: &RequestProperties<'_>,
 ) -> Result<(), Denied> {
     let nobody = Identity::Anonymous;
     let (identity, caller, action) = match how {
@@ -417,7 +421,7 @@ pub fn authorize_assume_role(
     let Ok(trust) = Policy::parse(&role.trust, PolicyKind::Trust) else {
         return Err(Denied::AccessDenied);
     };
-    let mut context = facts.context(identity, &caller, None, None, None);
+    let mut context = properties.context(identity, &caller, None, None, None);
     if let Sts::WebIdentity { provider, claims } = how {
         context.set(KeyName::FederatedProvider, provider);
         for (key, values) in claims {

@@ -15,7 +15,7 @@ pub use authorizer::Authorizer;
 use super::acl::{grants, is_enforced_acl, object_acl};
 use super::actions::{RequiredAclPermission, required_acl_permission};
 use super::native::{RequiredRight, match_native_acls, required_right};
-use super::{BucketAccessRules, Denied, Identity, LogSource, RequestFacts};
+use super::{BucketAccessRules, Denied, Identity, LogSource, RequestProperties};
 
 /// Target of an action within a bucket.
 #[derive(Debug, Clone, Copy)]
@@ -78,7 +78,7 @@ pub struct NewObjectAccess {
 #[derive(Debug, Clone, Copy)]
 pub struct AuthzContext<'a> {
     pub identity: &'a Identity,
-    pub facts: &'a RequestFacts<'a>,
+    pub properties: &'a RequestProperties<'a>,
     pub bucket: &'a BucketRow,
     pub rules: &'a BucketAccessRules,
     /// Public access block of the bucket owner's account, which applies to all of its buckets.
@@ -100,7 +100,7 @@ impl AuthzContext<'_> {
     /// Checks the `x-amz-expected-bucket-owner` header: returns whether the bucket belongs to the
     /// account in the header. Returns `true` if there is no such header.
     pub fn is_expected(&self) -> bool {
-        self.facts.expected_owner.is_none_or(|expected| expected == self.bucket.owner.0)
+        self.properties.expected_owner.is_none_or(|expected| expected == self.bucket.owner.0)
     }
 
     /// Returns whether the bucket's owner pays for the request, or the requester has agreed to pay.
@@ -110,7 +110,7 @@ impl AuthzContext<'_> {
             || match (self.identity, self.identity.account()) {
                 (Identity::System | Identity::LogDelivery(_), _) => true,
                 (_, Some(account)) => {
-                    account.is_admin || account.id == self.bucket.owner || self.facts.pays
+                    account.is_admin || account.id == self.bucket.owner || self.properties.pays
                 }
                 (_, None) => false,
             }
@@ -297,9 +297,9 @@ impl AuthzContext<'_> {
         let limit =
             self.allow_replacing(Permission::PutObject, key).map_err(|_| Permission::PutObject)?;
         let may = |action| self.allow(action, target).is_ok();
-        let header = |name| self.facts.header(name).is_some();
+        let header = |name| self.properties.header(name).is_some();
         let wanted = [
-            (Permission::PutObjectTagging, self.facts.tags.is_empty() || self.may_tag(target)),
+            (Permission::PutObjectTagging, self.properties.tags.is_empty() || self.may_tag(target)),
             (
                 Permission::PutObjectRetention,
                 !header("x-amz-object-lock-mode") || may(Permission::PutObjectRetention),
@@ -310,7 +310,7 @@ impl AuthzContext<'_> {
             ),
             (
                 Permission::PutObjectAcl,
-                self.facts.acl.is_none_or(|acl| self.may_set_acl(acl, target)),
+                self.properties.acl.is_none_or(|acl| self.may_set_acl(acl, target)),
             ),
         ];
         wanted
@@ -443,7 +443,7 @@ impl AuthzContext<'_> {
             RequiredRight::Listing => {
                 let prefix = match target {
                     Target::ListingOf(key) => Some(key.as_str()),
-                    _ => self.facts.prefix(),
+                    _ => self.properties.prefix(),
                 };
                 (NativeRights::LIST, true, prefix, None)
             }
@@ -506,17 +506,17 @@ impl AuthzContext<'_> {
         let writer =
             self.identity.user_id().filter(|_| !self.identity.is_admin()).unwrap_or(bucket_owner);
         if self.rules.is_owner_enforced() {
-            let is_right = self.facts.acl.is_none_or(|acl| is_enforced_acl(acl, bucket_owner));
+            let is_right = self.properties.acl.is_none_or(|acl| is_enforced_acl(acl, bucket_owner));
             let written = NewObjectAccess { owner: bucket_owner.clone(), acl: None };
             return if is_right { Ok(written) } else { Err(Denied::AclNotSupported.into()) };
         }
         let gives_up =
-            self.facts.acl == Some(&AclRequest::Canned(CannedAcl::BucketOwnerFullControl));
+            self.properties.acl == Some(&AclRequest::Canned(CannedAcl::BucketOwnerFullControl));
         let is_given_up =
             gives_up && self.rules.ownership == Some(ObjectOwnership::BucketOwnerPreferred);
         let owner = if is_given_up { bucket_owner } else { writer };
         let acl =
-            self.check_public_block(object_acl(tables, self.facts.acl, owner, bucket_owner)?)?;
+            self.check_public_block(object_acl(tables, self.properties.acl, owner, bucket_owner)?)?;
         Ok(NewObjectAccess { owner: owner.clone(), acl })
     }
 

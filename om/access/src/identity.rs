@@ -178,7 +178,7 @@ pub struct LogSource {
 }
 
 impl LogSource {
-    pub fn of(
+    pub fn for_bucket(
         tables: &dyn ReadTables,
         bucket: &BucketRow,
         logging: &LoggingConfiguration,
@@ -473,7 +473,7 @@ fn log_sources(tables: &dyn ReadTables, of: &[BucketId]) -> ApplyResult<Identity
         else {
             return Err(Denied::AccessDenied.into());
         };
-        sources.push(LogSource::of(
+        sources.push(LogSource::for_bucket(
             tables,
             &bucket,
             &logging,

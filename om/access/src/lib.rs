@@ -1,10 +1,10 @@
 //! Authorization: decides what each request may do.
 //!
 //! [`identify`] finds the user that a verified signature currently belongs to. For an action on a
-//! bucket or its contents, an [`AuthzContext`] then combines this identity, the facts of the
-//! request ([`RequestFacts`]), the rules of the bucket ([`BucketAccessRules`]: policy, ACL, object
-//! ownership and public access block), and the ACL of the object. [`administer`] decides all other
-//! actions.
+//! bucket or its contents, an [`AuthzContext`] then combines this identity, the properties of the
+//! request ([`RequestProperties`]), the rules of the bucket ([`BucketAccessRules`]: policy, ACL,
+//! object ownership and public access block), and the ACL of the object. [`administer`] decides all
+//! other actions.
 //!
 //! Invariants:
 //! - Access is denied by default. Only ownership, a policy or an ACL can allow it.
@@ -25,7 +25,7 @@ mod context;
 mod effective_policies;
 mod identity;
 mod native;
-mod request_facts;
+mod request_properties;
 mod simulate;
 #[cfg(test)]
 mod testing;
@@ -49,7 +49,7 @@ pub use identity::{
     session_policies,
 };
 pub use om_types::{AuthType, Denied};
-pub use request_facts::{PASSED_HEADERS, RequestFacts};
+pub use request_properties::{PASSED_HEADERS, RequestProperties};
 pub use simulate::simulate;
 
 /// Action on a bucket or its contents: one of S3's permissions.

@@ -147,7 +147,8 @@ impl CreateAccount {
         let is_plain =
             id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.@+=,".contains(&byte));
         if !is_plain || RESERVED.contains(&id.to_ascii_lowercase().as_str()) {
-            let what = "account id: may contain only letters, digits and - _ . @ + = , and must not be anonymous, system or log-delivery";
+            let what = "account id: may contain only letters, digits and - _ . @ + = , and must \
+                not be anonymous, system or log-delivery";
             return Err(AccountRejected::Invalid(EnsureUserRejected::Invalid(what.to_owned())));
         }
         let names = AccountNames {

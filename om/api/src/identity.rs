@@ -350,7 +350,8 @@ impl KeyPair {
         if secret.len() < MIN_SECRET || letters.len() < MIN_LETTERS || secret.contains(id.as_str())
         {
             return invalid(
-                "secret key: must have at least 32 characters, at least ten of them different, and must not contain the access key",
+                "secret key: must have at least 32 characters, at least ten of them different, and \
+                 must not contain the access key",
             );
         }
         Ok(())

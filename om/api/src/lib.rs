@@ -105,7 +105,8 @@ rpc::service! {
     pub trait Om = 1, client OmClient, server OmServer {
         /// Returns the SigV4 signing key of an access key for one day. The secret itself never
         /// leaves the OM.
-        1 signing_key(SigningKeyRequest) -> SigningKey, rejects SigningKeyRejected, from [Gateway, Admin];
+        1 signing_key(SigningKeyRequest) -> SigningKey,
+            rejects SigningKeyRejected, from [Gateway, Admin];
         /// Verifies an AWS Signature Version 2. Gateways that accept such signatures make this call
         /// for every request that has one.
         2 verify_v2(SignatureV2) -> SignerV2, rejects SignatureV2Rejected, from [Gateway];
@@ -118,8 +119,10 @@ rpc::service! {
         15 set_bucket_lock(SetBucketLock) -> (), rejects SetBucketLockRejected, from [Gateway];
 
         /// Returns one of the bucket's settings.
-        16 get_bucket_config(GetBucketConfig) -> BucketConfig, rejects BucketRejected, from [Gateway];
-        17 set_bucket_config(SetBucketConfig) -> (), rejects SetBucketConfigRejected, from [Gateway];
+        16 get_bucket_config(GetBucketConfig) -> BucketConfig,
+            rejects BucketRejected, from [Gateway];
+        17 set_bucket_config(SetBucketConfig) -> (),
+            rejects SetBucketConfigRejected, from [Gateway];
         /// Returns the settings that the gateway itself applies when it serves the bucket.
         18 serving_settings(GetServingSettings) -> ServingSettings,
             rejects ServingSettingsRejected, from [Gateway];
@@ -132,7 +135,8 @@ rpc::service! {
         20 open_key(OpenKey) -> OpenedKey, rejects OpenKeyRejected, from [Gateway];
         /// Allocates more blocks for a write in progress, or replacements for blocks that could not
         /// be written.
-        21 allocate_blocks(AllocateBlocks) -> Vec<types::BlockLocation>, rejects AllocateRejected, from [Gateway];
+        21 allocate_blocks(AllocateBlocks) -> Vec<types::BlockLocation>,
+            rejects AllocateRejected, from [Gateway];
         /// Makes the object visible, if its conditions hold. The object is durable when the call
         /// returns.
         22 commit_key(CommitKey) -> KeyCommitted, rejects CommitRejected, from [Gateway];
@@ -143,7 +147,8 @@ rpc::service! {
         25 delete_key(DeleteKey) -> DeletedKey, rejects DeleteKeyRejected, from [Gateway];
         /// Deletes each key independently, in a single log entry. The results are in the order of
         /// the request.
-        26 delete_keys(DeleteKeys) -> Vec<Result<DeletedKey, DeleteKeyRejected>>, rejects BucketRejected, from [Gateway];
+        26 delete_keys(DeleteKeys) -> Vec<Result<DeletedKey, DeleteKeyRejected>>,
+            rejects BucketRejected, from [Gateway];
         /// Creates an object that shares the blocks of its source. No bytes are copied.
         27 copy_key(CopyKey) -> KeyCopied, rejects CopyRejected, from [Gateway];
         /// Returns one page of current keys, from a single snapshot of the namespace.
@@ -155,17 +160,20 @@ rpc::service! {
         /// Appends the bytes written in a session to an existing object. They are durable when the
         /// call returns.
         32 append_key(AppendKey) -> KeyCommitted, rejects AppendRejected, from [Gateway];
-        30 update_version(UpdateVersion) -> VersionUpdated, rejects UpdateVersionRejected, from [Gateway];
+        30 update_version(UpdateVersion) -> VersionUpdated,
+            rejects UpdateVersionRejected, from [Gateway];
         33 get_acl(GetAcl) -> AclInfo, rejects AclRejected, from [Gateway];
         34 set_acl(SetAcl) -> AclSet, rejects AclRejected, from [Gateway];
 
-        40 create_upload(CreateUpload) -> UploadCreated, rejects CreateUploadRejected, from [Gateway];
+        40 create_upload(CreateUpload) -> UploadCreated,
+            rejects CreateUploadRejected, from [Gateway];
         41 open_part(OpenPart) -> OpenedKey, rejects OpenPartRejected, from [Gateway];
         42 commit_part(CommitPart) -> PartCommitted, rejects CommitPartRejected, from [Gateway];
         /// Creates a part that shares the blocks of its source. No bytes are copied.
         43 copy_part(CopyPart) -> PartCommitted, rejects CopyPartRejected, from [Gateway];
         44 list_parts(ListParts) -> PartPage, rejects UploadRejected, from [Gateway];
-        45 complete_upload(CompleteUpload) -> KeyCommitted, rejects CompleteUploadRejected, from [Gateway];
+        45 complete_upload(CompleteUpload) -> KeyCommitted,
+            rejects CompleteUploadRejected, from [Gateway];
         46 abort_upload(AbortUpload) -> (), rejects AbortUploadRejected, from [Gateway];
         47 list_uploads(ListUploads) -> UploadPage, rejects BucketRejected, from [Gateway];
 
@@ -180,24 +188,29 @@ rpc::service! {
 
         /// Creates a secret access key for the requester, or for another user if the requester is
         /// an administrator. The secret is returned only once.
-        60 create_secret(CreateSecret) -> IssuedSecret, rejects SecretRejected, from [Gateway, Admin];
+        60 create_secret(CreateSecret) -> IssuedSecret,
+            rejects SecretRejected, from [Gateway, Admin];
         61 revoke_secret(RevokeSecret) -> (), rejects SecretRejected, from [Gateway, Admin];
         62 list_users(ListUsers) -> Vec<UserInfo>, rejects SecretRejected, from [Gateway, Admin];
         /// Checks that the requester is an administrator of the cluster. The administration
         /// endpoint of the server calls this before it carries out a request.
         64 authorize_admin(Requester) -> (), rejects Denied, from [Gateway, Admin];
         /// Creates an account while the cluster is running.
-        76 create_account(CreateAccount) -> CreatedAccount, rejects AccountRejected, from [Gateway, Admin];
-        77 update_account(UpdateAccount) -> UserInfo, rejects AccountRejected, from [Gateway, Admin];
+        76 create_account(CreateAccount) -> CreatedAccount,
+            rejects AccountRejected, from [Gateway, Admin];
+        77 update_account(UpdateAccount) -> UserInfo,
+            rejects AccountRejected, from [Gateway, Admin];
         78 delete_account(DeleteAccount) -> (), rejects AccountRejected, from [Gateway, Admin];
         /// Creates or updates an account from the configuration. The call is idempotent.
         63 ensure_user(EnsureUser) -> UserInfo, rejects EnsureUserRejected, from [Admin];
         /// Creates or updates the identities of an account from the configuration. Returns the
         /// number of changes.
-        69 ensure_identities(EnsureIdentities) -> u32, rejects EnsureIdentitiesRejected, from [Admin];
+        69 ensure_identities(EnsureIdentities) -> u32,
+            rejects EnsureIdentitiesRejected, from [Admin];
 
         /// Returns the public access block for all buckets of an account.
-        67 get_account_block(GetAccountBlock) -> Option<bucket_config::PublicAccessBlock>, rejects Denied, from [Gateway];
+        67 get_account_block(GetAccountBlock) -> Option<bucket_config::PublicAccessBlock>,
+            rejects Denied, from [Gateway];
         68 set_account_block(SetAccountBlock) -> (), rejects Denied, from [Gateway];
 
         /// Carries out a call to IAM or STS.
@@ -209,7 +222,8 @@ rpc::service! {
         /// Creates a key in the built-in KMS. The server also calls this at every startup for the
         /// keys in its configuration, which may already exist.
         70 create_kms_key(CreateKmsKey) -> KmsKeyInfo, rejects KmsRejected, from [Gateway, Admin];
-        71 list_kms_keys(ListKmsKeys) -> Vec<KmsKeyInfo>, rejects KmsRejected, from [Gateway, Admin];
+        71 list_kms_keys(ListKmsKeys) -> Vec<KmsKeyInfo>,
+            rejects KmsRejected, from [Gateway, Admin];
         72 change_kms_key(ChangeKmsKey) -> KmsKeyInfo, rejects KmsRejected, from [Gateway, Admin];
 
         /// Returns undelivered events. Optionally, requeues dead-lettered events.

@@ -6,6 +6,7 @@
 //! adds the block to [`DELETED`]. A block is therefore never both live and deleted, and never
 //! deleted twice.
 //!
+//! A commit asserts that it links or frees each block of its session exactly once. However,
 //! `apply` does not assert that the freed blocks of several objects are distinct. An SCM of an
 //! earlier release may have lost the end of its log and then assigned the same block to two
 //! objects. If one log entry deletes both, an assertion would crash every member on that entry.
@@ -37,6 +38,8 @@ pub(crate) fn add_reference(
 #[must_use = "the blocks leak unless `write` is called"]
 pub(crate) struct FreedBlocks {
     blocks: Vec<BlockId>,
+    /// The subset of `blocks` that was never committed.
+    allocated: Vec<BlockId>,
 }
 
 /// Number of blocks per row. Rows stay small, and the blocks of most objects fit into one row.
@@ -55,7 +58,9 @@ impl FreedBlocks {
         };
         // The first additional reference creates the row, and the last one deletes it. A count of
         // zero would mean that a reference was dropped twice.
-        assert!(extra > 0, "{block} has a reference count of zero");
+        if extra == 0 {
+            return Err(rows::malformed(BLOCK_REFS, &format!("{block} has a count of zero")));
+        }
         if extra == 1 {
             tables.delete(BLOCK_REFS, &key);
         } else {
@@ -77,7 +82,23 @@ impl FreedBlocks {
     /// Frees blocks that were allocated for a session and never committed. They have exactly one
     /// reference.
     pub(crate) fn free_allocated(&mut self, blocks: impl IntoIterator<Item = BlockId>) {
+        let start = self.blocks.len();
         self.blocks.extend(blocks);
+        self.allocated.extend_from_slice(&self.blocks[start..]);
+    }
+
+    /// Asserts that a commit has either linked or freed each block of its session, exactly once.
+    ///
+    /// No request can violate this: a commit that names a block twice, or names a block of another
+    /// session, is rejected before it links anything.
+    pub(crate) fn assert_accounted_for(&self, mut session: Vec<BlockId>, linked: Vec<BlockId>) {
+        session.sort_unstable();
+        // A retried command may have added a block to the session twice.
+        session.dedup();
+        let mut handled = linked;
+        handled.extend_from_slice(&self.allocated);
+        handled.sort_unstable();
+        assert_eq!(handled, session, "each block of a session must be linked or freed once");
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -95,7 +116,10 @@ impl FreedBlocks {
             let key = ReclaimKey { freed, log, ordinal }.encode();
             // The key contains the index of this entry, so the row cannot exist yet. Replacing a
             // row would leak its blocks.
-            assert!(tables.get(DELETED, &key)?.is_none(), "entry {log} has freed blocks twice");
+            debug_assert!(
+                tables.get(DELETED, &key)?.is_none(),
+                "entry {log} has freed blocks twice"
+            );
             rows::put(tables, DELETED, &key, &ReclaimRow { blocks: blocks.to_vec() });
         }
         Ok(())
@@ -125,6 +149,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(debug_assertions)]
     #[should_panic(expected = "has freed blocks twice")]
     fn an_entry_must_not_overwrite_the_blocks_that_it_has_freed() {
         let mut tables = MemoryTables::default();
@@ -133,5 +158,24 @@ mod tests {
             freed.free_allocated([BLOCK]);
             freed.write(&mut tables, LogIndex(1), Timestamp(5)).expect("memory");
         }
+    }
+
+    #[test]
+    fn a_block_of_a_session_is_linked_or_freed_exactly_once() {
+        for (links, frees) in [(1, 0), (0, 1), (0, 0), (1, 1), (0, 2)] {
+            let checked = std::panic::catch_unwind(|| {
+                let mut freed = FreedBlocks::default();
+                freed.free_allocated(vec![BLOCK; frees]);
+                freed.assert_accounted_for(vec![BLOCK, BLOCK], vec![BLOCK; links]);
+            });
+            assert_eq!(checked.is_ok(), links + frees == 1, "{links} links, {frees} frees");
+        }
+    }
+
+    #[test]
+    fn a_stored_count_of_zero_is_a_fault() {
+        let mut tables = MemoryTables::default();
+        rows::put(&mut tables, BLOCK_REFS, &block_key(BLOCK), &0u32);
+        assert!(FreedBlocks::default().drop_reference(&mut tables, BLOCK).is_err());
     }
 }

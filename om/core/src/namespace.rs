@@ -30,7 +30,9 @@ pub fn bucket_by_name(
     })?;
     // The entry that creates a bucket stores both rows, and a bucket is never renamed. If the rows
     // differed, a client would get the objects of another bucket.
-    assert!(bucket.name == *name && bucket.volume == *volume, "{name} refers to {}", bucket.name);
+    if bucket.name != *name || bucket.volume != *volume {
+        return Err(rows::malformed(BUCKET_NAMES, &format!("{name} refers to {}", bucket.name)));
+    }
     Ok(Some(bucket))
 }
 
@@ -44,7 +46,9 @@ pub fn bucket_by_path(
 pub fn bucket(tables: &dyn ReadTables, id: BucketId) -> Result<Option<BucketRow>, StorageFault> {
     let row: Option<BucketRow> = rows::get(tables, BUCKETS, &bucket_key(id))?;
     // Every command stores a bucket under the id in its row.
-    assert!(row.as_ref().is_none_or(|row| row.id == id), "{id} is stored under another id");
+    if row.as_ref().is_some_and(|row| row.id != id) {
+        return Err(rows::malformed(BUCKETS, &format!("the row of {id} contains another id")));
+    }
     Ok(row)
 }
 
@@ -166,7 +170,9 @@ pub fn user(tables: &dyn ReadTables, id: &UserId) -> Result<Option<UserRow>, Sto
     let row: Option<UserRow> = rows::get(tables, USERS, id.0.as_bytes())?;
     // Every command stores an account under the id in its row. If the ids differed, a request would
     // get the permissions of another account.
-    assert!(row.as_ref().is_none_or(|row| row.id == *id), "{id:?} is stored under another id");
+    if row.as_ref().is_some_and(|row| row.id != *id) {
+        return Err(rows::malformed(USERS, &format!("the row of {id:?} contains another id")));
+    }
     Ok(row)
 }
 
@@ -276,5 +282,19 @@ mod tests {
             ]
         );
         assert_eq!(pieces_under(&pieces, Span { start: 30, end: 40 }).count(), 0);
+    }
+
+    #[test]
+    fn a_row_under_the_wrong_key_is_a_fault() {
+        let mut om = Namespace::with_users(["ada"]);
+        let (photos, films) = (om.create_bucket("ada", "photos"), om.create_bucket("ada", "films"));
+        let row = bucket(&om.tables, photos).expect("memory").expect("it exists");
+        rows::put(&mut om.tables, BUCKET_NAMES, &name_key(&row.volume, &row.name), &films);
+        assert!(bucket_by_name(&om.tables, &row.volume, &row.name).is_err());
+        rows::put(&mut om.tables, BUCKETS, &bucket_key(films), &row);
+        assert!(bucket(&om.tables, films).is_err());
+        let ada = user(&om.tables, &row.owner).expect("memory").expect("it exists");
+        rows::put(&mut om.tables, USERS, b"bob", &ada);
+        assert!(user(&om.tables, &UserId("bob".into())).is_err());
     }
 }

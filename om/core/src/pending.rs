@@ -34,8 +34,6 @@ pub fn reclaim(
             return Ok(Visit::Stop);
         }
         let row: ReclaimRow = tables::decode(value, DELETED.name)?;
-        // A row is stored only if an entry has freed blocks.
-        assert!(!row.blocks.is_empty(), "a row of freed blocks is empty");
         found.rows.push(key);
         found.blocks.extend(row.blocks);
         Ok(Visit::Next)

@@ -142,13 +142,26 @@ mod tests {
                     (plain, stored, left) = (plain + take, stored + take + TAG, left - take);
                 }
             }
-            let under: Vec<_> = segments.iter().filter(|(first, behind, ..)| *first < end && start < *behind && start < end).collect();
-            let expected = under.first().zip(under.last()).map(|(first, last)| Span { start: first.2, end: last.3 });
+            let under: Vec<_> = segments
+                .iter()
+                .filter(|(first, behind, ..)| *first < end && start < *behind && start < end)
+                .collect();
+            let expected = under
+                .first()
+                .zip(under.last())
+                .map(|(first, last)| Span { start: first.2, end: last.3 });
             prop_assert_eq!(object.stored(Span { start, end }), expected);
             if let Some(span) = expected {
-                let named: Vec<_> = object.streams_under(span).iter().filter(|stream| stream.length > 0).collect();
-                prop_assert!(named.first().is_some_and(|stream| stream.first <= start && start < stream.end()));
-                prop_assert!(named.last().is_some_and(|stream| stream.first < end && end <= stream.end()));
+                let named: Vec<_> =
+                    object.streams_under(span).iter().filter(|stream| stream.length > 0).collect();
+                prop_assert!(
+                    named
+                        .first()
+                        .is_some_and(|stream| stream.first <= start && start < stream.end())
+                );
+                prop_assert!(
+                    named.last().is_some_and(|stream| stream.first < end && end <= stream.end())
+                );
             }
         }
     }

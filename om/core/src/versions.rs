@@ -131,7 +131,7 @@ pub(crate) fn push(
     row: &mut KeyRow,
     freed: &mut FreedBlocks,
 ) -> Result<(), StorageFault> {
-    assert_newer(current.as_ref().map(|current| current.head.sequence), row.head.sequence);
+    check_newer(current.as_ref().map(|current| current.head.sequence), row.head.sequence)?;
     paths::keep_contents(bucket.id, key, current.as_ref(), row);
     let newest = make_way(tables, bucket, key, current, row.head.modified, freed)?;
     // The clocks of two leaders can differ, but a newer version must not have an earlier time than
@@ -152,7 +152,7 @@ pub(crate) fn push_marker(
     (sequence, modified, owner): (Sequence, Timestamp, UserId),
     freed: &mut FreedBlocks,
 ) -> Result<VersionId, StorageFault> {
-    assert_newer(current.as_ref().map(|current| current.head.sequence), sequence);
+    check_newer(current.as_ref().map(|current| current.head.sequence), sequence)?;
     let newest = make_way(tables, bucket, key, current, modified, freed)?;
     let version = version_of(bucket, sequence);
     let marker =
@@ -161,11 +161,17 @@ pub(crate) fn push_marker(
     Ok(version)
 }
 
-/// Asserts that a new version has a higher sequence number than the current one. Versions would
+/// Checks that a new version has a higher sequence number than the current one. Versions would
 /// otherwise be listed in the wrong order. A violation is a bug, because sequence numbers increase
 /// with the index of the log entry.
-pub(crate) fn assert_newer(newest: Option<Sequence>, sequence: Sequence) {
-    assert!(newest < Some(sequence), "{sequence:?} would replace the newer version {newest:?}");
+pub(crate) fn check_newer(
+    newest: Option<Sequence>,
+    sequence: Sequence,
+) -> Result<(), StorageFault> {
+    if newest >= Some(sequence) {
+        return Err(rows::malformed(KEYS, &format!("{sequence:?} is not after {newest:?}")));
+    }
+    Ok(())
 }
 
 fn version_of(bucket: &BucketRow, sequence: Sequence) -> VersionId {
@@ -247,11 +253,13 @@ fn put_in_stack(
     let at = version_key(bucket, key, sequence);
     // A key has only one version with this sequence number. Replacing a version would leak its
     // blocks.
-    assert!(tables.get(VERSIONS, &at)?.is_none(), "{key} has two versions at {sequence:?}");
+    debug_assert!(tables.get(VERSIONS, &at)?.is_none(), "{key} has two versions at {sequence:?}");
     if row.version().is_null() {
         let null_at = key_key(bucket, key);
         // The caller has removed the previous null version.
-        assert!(tables.get(NULL_VERSIONS, &null_at)?.is_none(), "{key} has two null versions");
+        if tables.get(NULL_VERSIONS, &null_at)?.is_some() {
+            return Err(rows::malformed(NULL_VERSIONS, &format!("{key} has two null versions")));
+        }
         rows::put(tables, NULL_VERSIONS, &null_at, &sequence);
     }
     rows::put(tables, VERSIONS, &at, row);
@@ -344,7 +352,7 @@ fn promote(
             let at = key_key(bucket, key);
             // A version is promoted only if the key has no current object. If there were one,
             // replacing its row would leak its blocks.
-            assert!(tables.get(KEYS, &at)?.is_none(), "{key} already has a current version");
+            debug_assert!(tables.get(KEYS, &at)?.is_none(), "{key} already has a current version");
             rows::put(tables, KEYS, &at, &row);
         }
     }
@@ -364,7 +372,7 @@ pub(crate) fn rewrite(
     }
     let at = version_key(bucket, key, row.head.sequence);
     // The command read this version before changing it.
-    assert!(tables.get(VERSIONS, &at)?.is_some(), "{} does not exist", row.head.object);
+    debug_assert!(tables.get(VERSIONS, &at)?.is_some(), "{} does not exist", row.head.object);
     rows::put(tables, VERSIONS, &at, &VersionRow::Object(row));
     Ok(())
 }

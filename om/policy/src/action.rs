@@ -1,5 +1,8 @@
 //! Actions in requests and statements: `s3:GetObject`, `s3:*`, `iam:CreateUser`. Names are
 //! case-insensitive.
+//!
+//! Specification:
+//! - <https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_elements_action.html>
 
 use std::fmt;
 

@@ -5,6 +5,10 @@
 //! therefore holds only for a negated operator (`StringNotEquals`) or with `IfExists`. With
 //! `ForAllValues`, a condition holds for an absent key or an empty list of values; with
 //! `ForAnyValue`, it does not. `IfExists` does not change this.
+//!
+//! Specification:
+//! - <https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_elements_condition_operators.html>
+//! - <https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_condition-single-vs-multi-valued-context-keys.html>
 
 use std::borrow::Cow;
 use std::net::IpAddr;
@@ -13,7 +17,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use types::Network;
 
-use super::context::{Context, Fact, Found};
+use super::context::{Context, ContextValue, KeyLookup};
 use super::dates;
 use super::json::Json;
 use super::key::{Key, KeyName};
@@ -221,18 +225,18 @@ impl ConditionValues {
     }
 
     /// Returns whether one of the values matches.
-    fn fits(&self, fact: &Fact<'_>, context: &Context<'_>) -> bool {
-        let length = if let Fact::Text(text) = fact { text.len() } else { 0 };
+    fn fits(&self, context_value: &ContextValue<'_>, context: &Context<'_>) -> bool {
+        let length = if let ContextValue::Text(text) = context_value { text.len() } else { 0 };
         if !context.spend(length + VALUE * self.len()) {
             return false;
         }
         match self {
             Self::Equal(values) => {
-                let text = fact.text();
+                let text = context_value.text();
                 values.iter().any(|value| value.resolve(context).is_some_and(|value| value == text))
             }
             Self::EqualIgnoreCase(values) => {
-                let text = fact.text().to_lowercase();
+                let text = context_value.text().to_lowercase();
                 let is_equal = |value: &str| {
                     context.spend(LOWERCASE * value.len()) && value.to_lowercase() == text
                 };
@@ -241,24 +245,24 @@ impl ConditionValues {
                     .any(|value| value.resolve(context).is_some_and(|value| is_equal(&value)))
             }
             Self::Like(patterns) => {
-                let text = fact.text();
+                let text = context_value.text();
                 patterns.iter().any(|pattern| pattern.matches(&text, context))
             }
-            Self::Number(order, values) => number(fact)
+            Self::Number(order, values) => number(context_value)
                 .is_some_and(|number| values.iter().any(|wanted| order.holds(number, *wanted))),
-            Self::Date(order, values) => date(fact)
+            Self::Date(order, values) => date(context_value)
                 .is_some_and(|date| values.iter().any(|wanted| order.holds(date, *wanted))),
-            Self::Bool(values) => match fact {
-                Fact::Bool(is_so) => values.contains(is_so),
-                _ => truth(&fact.text()).is_some_and(|is_so| values.contains(&is_so)),
+            Self::Bool(values) => match context_value {
+                ContextValue::Bool(is_so) => values.contains(is_so),
+                _ => truth(&context_value.text()).is_some_and(|is_so| values.contains(&is_so)),
             },
-            Self::Binary(values) => {
-                STANDARD.decode(fact.text().as_bytes()).is_ok_and(|bytes| values.contains(&bytes))
-            }
-            Self::Address(networks) => address(fact)
+            Self::Binary(values) => STANDARD
+                .decode(context_value.text().as_bytes())
+                .is_ok_and(|bytes| values.contains(&bytes)),
+            Self::Address(networks) => address(context_value)
                 .is_some_and(|address| networks.iter().any(|network| network.contains(address))),
             Self::Arn(patterns) => {
-                let text = fact.text();
+                let text = context_value.text();
                 patterns.iter().any(|pattern| pattern.matches(&text, context))
             }
             // `Condition::holds` handles `Null`, because it applies to the key and not its values.
@@ -280,28 +284,28 @@ fn truth(text: &str) -> Option<bool> {
     }
 }
 
-fn number(fact: &Fact<'_>) -> Option<Decimal> {
-    match fact {
-        Fact::Number(number) => Some(Decimal::from(*number)),
-        Fact::Text(text) => Decimal::parse(text),
-        Fact::Bool(_) | Fact::Time(_) | Fact::Address(_) => None,
+fn number(context_value: &ContextValue<'_>) -> Option<Decimal> {
+    match context_value {
+        ContextValue::Number(number) => Some(Decimal::from(*number)),
+        ContextValue::Text(text) => Decimal::parse(text),
+        ContextValue::Bool(_) | ContextValue::Time(_) | ContextValue::Address(_) => None,
     }
 }
 
-fn date(fact: &Fact<'_>) -> Option<i64> {
-    match fact {
-        Fact::Time(time) => i64::try_from(time.0).ok(),
-        Fact::Number(seconds) => seconds.checked_mul(1000),
-        Fact::Text(text) => dates::parse(text),
-        Fact::Bool(_) | Fact::Address(_) => None,
+fn date(context_value: &ContextValue<'_>) -> Option<i64> {
+    match context_value {
+        ContextValue::Time(time) => i64::try_from(time.0).ok(),
+        ContextValue::Number(seconds) => seconds.checked_mul(1000),
+        ContextValue::Text(text) => dates::parse(text),
+        ContextValue::Bool(_) | ContextValue::Address(_) => None,
     }
 }
 
-fn address(fact: &Fact<'_>) -> Option<IpAddr> {
-    match fact {
-        Fact::Address(address) => Some(*address),
-        Fact::Text(text) => text.parse().ok(),
-        Fact::Number(_) | Fact::Bool(_) | Fact::Time(_) => None,
+fn address(context_value: &ContextValue<'_>) -> Option<IpAddr> {
+    match context_value {
+        ContextValue::Address(address) => Some(*address),
+        ContextValue::Text(text) => text.parse().ok(),
+        ContextValue::Number(_) | ContextValue::Bool(_) | ContextValue::Time(_) => None,
     }
 }
 
@@ -310,25 +314,29 @@ impl Condition {
         let found = context.find(&self.key);
         if let ConditionValues::Null(values) = &self.wanted {
             let is_absent = match &found {
-                Found::Absent => true,
-                Found::Many(facts) => facts.is_empty(),
-                Found::One(_) => false,
+                KeyLookup::Absent => true,
+                KeyLookup::Many(properties) => properties.is_empty(),
+                KeyLookup::One(_) => false,
             };
             return values.contains(&is_absent);
         }
-        let facts: &[Fact<'_>] = match &found {
-            Found::Absent => &[],
-            Found::One(Cow::Borrowed(fact)) => std::slice::from_ref(*fact),
-            Found::One(Cow::Owned(fact)) => std::slice::from_ref(fact),
-            Found::Many(facts) => facts,
+        let properties: &[ContextValue<'_>] = match &found {
+            KeyLookup::Absent => &[],
+            KeyLookup::One(Cow::Borrowed(context_value)) => std::slice::from_ref(*context_value),
+            KeyLookup::One(Cow::Owned(context_value)) => std::slice::from_ref(context_value),
+            KeyLookup::Many(properties) => properties,
         };
-        let fits = |fact: &Fact<'_>| self.wanted.fits(fact, context);
+        let fits = |context_value: &ContextValue<'_>| self.wanted.fits(context_value, context);
         match self.quantifier {
-            Quantifier::ForAllValues => facts.iter().all(|fact| fits(fact) != self.is_negated),
-            Quantifier::ForAnyValue => facts.iter().any(|fact| fits(fact) != self.is_negated),
-            Quantifier::None if facts.is_empty() => self.if_exists || self.is_negated,
+            Quantifier::ForAllValues => {
+                properties.iter().all(|context_value| fits(context_value) != self.is_negated)
+            }
+            Quantifier::ForAnyValue => {
+                properties.iter().any(|context_value| fits(context_value) != self.is_negated)
+            }
+            Quantifier::None if properties.is_empty() => self.if_exists || self.is_negated,
             // Without a quantifier, a key with several values matches if any of them does.
-            Quantifier::None => facts.iter().any(fits) != self.is_negated,
+            Quantifier::None => properties.iter().any(fits) != self.is_negated,
         }
     }
 

@@ -12,7 +12,7 @@ use super::key::{Key, KeyName};
 /// Value of a condition key. Its type decides which operators can compare it. The `String…`
 /// operators compare its text form.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Fact<'a> {
+pub enum ContextValue<'a> {
     Text(Cow<'a, str>),
     Number(i64),
     Bool(bool),
@@ -20,44 +20,44 @@ pub enum Fact<'a> {
     Address(IpAddr),
 }
 
-impl<'a> From<&'a str> for Fact<'a> {
+impl<'a> From<&'a str> for ContextValue<'a> {
     fn from(text: &'a str) -> Self {
         Self::Text(Cow::Borrowed(text))
     }
 }
 
-impl From<String> for Fact<'_> {
+impl From<String> for ContextValue<'_> {
     fn from(text: String) -> Self {
         Self::Text(Cow::Owned(text))
     }
 }
 
-impl From<bool> for Fact<'_> {
+impl From<bool> for ContextValue<'_> {
     fn from(is_so: bool) -> Self {
         Self::Bool(is_so)
     }
 }
 
-impl From<i64> for Fact<'_> {
+impl From<i64> for ContextValue<'_> {
     fn from(number: i64) -> Self {
         Self::Number(number)
     }
 }
 
-impl From<Timestamp> for Fact<'_> {
+impl From<Timestamp> for ContextValue<'_> {
     fn from(time: Timestamp) -> Self {
         Self::Time(time)
     }
 }
 
-impl From<IpAddr> for Fact<'_> {
+impl From<IpAddr> for ContextValue<'_> {
     fn from(address: IpAddr) -> Self {
         // A dual-stack socket reports IPv4 clients with IPv4-mapped IPv6 addresses.
         Self::Address(address.to_canonical())
     }
 }
 
-impl<'a> Fact<'a> {
+impl<'a> ContextValue<'a> {
     fn read(text: &'a str) -> Self {
         if let Ok(number) = text.parse::<i64>() {
             Self::Number(number)
@@ -83,10 +83,10 @@ impl<'a> Fact<'a> {
 
 /// All values of a condition key in one request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Facts<'a> {
-    One(Fact<'a>),
+pub enum ContextValues<'a> {
+    One(ContextValue<'a>),
     /// Values of a key that can have several.
-    Many(Vec<Fact<'a>>),
+    Many(Vec<ContextValue<'a>>),
     /// All tags for a condition key such as `aws:PrincipalTag`. The policy selects one of them by
     /// its tag key.
     Tags(Vec<&'a (String, String)>),
@@ -131,45 +131,46 @@ impl Default for Budget {
 /// distinguish an absent key from an empty value.
 #[derive(Debug, Clone, Default)]
 pub struct Context<'a> {
-    facts: Vec<(KeyName, Facts<'a>)>,
-    foreign: Vec<(String, Vec<Fact<'a>>)>,
+    properties: Vec<(KeyName, ContextValues<'a>)>,
+    foreign: Vec<(String, Vec<ContextValue<'a>>)>,
     budget: Budget,
 }
 
 /// Result of looking up a condition key.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Found<'c> {
+pub(super) enum KeyLookup<'c> {
     Absent,
-    One(Cow<'c, Fact<'c>>),
-    Many(&'c [Fact<'c>]),
+    One(Cow<'c, ContextValue<'c>>),
+    Many(&'c [ContextValue<'c>]),
 }
 
 impl<'a> Context<'a> {
-    pub fn set(&mut self, name: KeyName, fact: impl Into<Fact<'a>>) {
-        self.facts.push((name, Facts::One(fact.into())));
+    pub fn set(&mut self, name: KeyName, context_value: impl Into<ContextValue<'a>>) {
+        self.properties.push((name, ContextValues::One(context_value.into())));
     }
 
-    /// Sets the key if `fact` is `Some`. Otherwise the key stays absent.
-    pub fn set_some(&mut self, name: KeyName, fact: Option<impl Into<Fact<'a>>>) {
-        if let Some(fact) = fact {
-            self.set(name, fact);
+    /// Sets the key if `context_value` is `Some`. Otherwise the key stays absent.
+    pub fn set_some(&mut self, name: KeyName, context_value: Option<impl Into<ContextValue<'a>>>) {
+        if let Some(context_value) = context_value {
+            self.set(name, context_value);
         }
     }
 
     pub fn set_many(
         &mut self,
         name: KeyName,
-        facts: impl IntoIterator<Item = impl Into<Fact<'a>>>,
+        properties: impl IntoIterator<Item = impl Into<ContextValue<'a>>>,
     ) {
-        self.facts.push((name, Facts::Many(facts.into_iter().map(Into::into).collect())));
+        self.properties
+            .push((name, ContextValues::Many(properties.into_iter().map(Into::into).collect())));
     }
 
     /// Sets a condition key for a policy simulation. The simulation supplies the values as text, so
     /// their types are inferred.
     pub fn set_texts(&mut self, name: KeyName, texts: &'a [String]) {
         match texts {
-            [text] => self.set(name, Fact::read(text)),
-            texts => self.set_many(name, texts.iter().map(|text| Fact::read(text))),
+            [text] => self.set(name, ContextValue::read(text)),
+            texts => self.set_many(name, texts.iter().map(|text| ContextValue::read(text))),
         }
     }
 
@@ -178,16 +179,16 @@ impl<'a> Context<'a> {
     }
 
     pub fn set_tag_list(&mut self, name: KeyName, tags: Vec<&'a (String, String)>) {
-        self.facts.push((name, Facts::Tags(tags)));
+        self.properties.push((name, ContextValues::Tags(tags)));
     }
 
     /// Sets a condition key that belongs to another service or to an identity provider.
     pub fn set_foreign(
         &mut self,
         name: &str,
-        facts: impl IntoIterator<Item = impl Into<Fact<'a>>>,
+        properties: impl IntoIterator<Item = impl Into<ContextValue<'a>>>,
     ) {
-        self.foreign.push((name.to_lowercase(), facts.into_iter().map(Into::into).collect()));
+        self.foreign.push((name.to_lowercase(), properties.into_iter().map(Into::into).collect()));
     }
 
     /// Makes the context use this budget instead of its own.
@@ -209,34 +210,37 @@ impl<'a> Context<'a> {
         self.budget.is_used_up()
     }
 
-    fn named(&self, name: KeyName) -> Option<&Facts<'a>> {
-        self.facts.iter().find(|(known, _)| *known == name).map(|(_, facts)| facts)
+    fn named(&self, name: KeyName) -> Option<&ContextValues<'a>> {
+        self.properties.iter().find(|(known, _)| *known == name).map(|(_, properties)| properties)
     }
 
-    pub(super) fn find(&self, key: &Key) -> Found<'_> {
+    pub(super) fn find(&self, key: &Key) -> KeyLookup<'_> {
         match key {
             Key::Plain(name) => match self.named(*name) {
-                Some(Facts::One(fact)) => Found::One(Cow::Borrowed(fact)),
-                Some(Facts::Many(facts)) => Found::Many(facts),
-                Some(Facts::Tags(_)) | None => Found::Absent,
+                Some(ContextValues::One(context_value)) => {
+                    KeyLookup::One(Cow::Borrowed(context_value))
+                }
+                Some(ContextValues::Many(properties)) => KeyLookup::Many(properties),
+                Some(ContextValues::Tags(_)) | None => KeyLookup::Absent,
             },
             Key::Tag(name, tag) => match self.named(*name) {
-                Some(Facts::Tags(tags)) => {
+                Some(ContextValues::Tags(tags)) => {
                     let value =
                         tags.iter().find(|(key, _)| key == tag).map(|(_, value)| value.as_str());
-                    value.map_or(Found::Absent, |value| Found::One(Cow::Owned(value.into())))
+                    value
+                        .map_or(KeyLookup::Absent, |value| KeyLookup::One(Cow::Owned(value.into())))
                 }
-                Some(_) | None => Found::Absent,
+                Some(_) | None => KeyLookup::Absent,
             },
             Key::Foreign(name) => match self
                 .foreign
                 .iter()
                 .find(|(known, _)| known == name)
-                .map(|(_, facts)| facts.as_slice())
+                .map(|(_, properties)| properties.as_slice())
             {
-                Some([fact]) => Found::One(Cow::Borrowed(fact)),
-                Some(facts) => Found::Many(facts),
-                None => Found::Absent,
+                Some([context_value]) => KeyLookup::One(Cow::Borrowed(context_value)),
+                Some(properties) => KeyLookup::Many(properties),
+                None => KeyLookup::Absent,
             },
         }
     }

@@ -1,4 +1,7 @@
 //! Dates in policies: the W3C profile of ISO 8601, or seconds since 1970.
+//!
+//! Specification:
+//! - <https://www.w3.org/TR/NOTE-datetime>
 
 use types::Timestamp;
 

@@ -7,6 +7,10 @@
 //! allow anything themselves. They limit what the caller's own policies allow, and what a bucket
 //! policy grants to a role or to everybody. They do not limit what a bucket policy grants to a
 //! specific user or session.
+//!
+//! Specification:
+//! - <https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_evaluation-logic.html>
+//! - <https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_evaluation-logic-cross-account.html>
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -124,9 +128,10 @@ impl fmt::Display for Reason<'_> {
             Self::Granted => f.write_str("granted by an ACL"),
             Self::Owner => f.write_str("allowed because the caller owns the resource"),
             Self::NotAllowed(layer) => write!(f, "no {layer} allows it"),
-            Self::TooExpensive => {
-                f.write_str("the policies take too long to evaluate: use fewer patterns and variables, or send shorter headers")
-            }
+            Self::TooExpensive => f.write_str(
+                "the policies take too long to evaluate: use fewer patterns and variables, or send \
+                 shorter headers",
+            ),
         }
     }
 }

@@ -387,13 +387,23 @@ mod tests {
 
     proptest! {
         #[test]
-        fn matching_agrees_with_the_reference_implementation(pattern in "[ab*?é]{0,9}", text in "[abé]{0,9}") {
+        fn matching_agrees_with_the_reference_implementation(
+            pattern in "[ab*?é]{0,9}",
+            text in "[abé]{0,9}",
+        ) {
             let chars = |text: &str| text.chars().collect::<Vec<_>>();
-            prop_assert_eq!(Glob::parse(&pattern).matches(&text), slow(&chars(&pattern), &chars(&text)));
+            prop_assert_eq!(
+                Glob::parse(&pattern).matches(&text),
+                slow(&chars(&pattern), &chars(&text))
+            );
         }
 
         #[test]
-        fn long_runs_of_question_marks_are_found(before in 0usize..200, run in 60usize..200, after in 0usize..50) {
+        fn long_runs_of_question_marks_are_found(
+            before in 0usize..200,
+            run in 60usize..200,
+            after in 0usize..50,
+        ) {
             let pattern = format!("*b{}b*", "?".repeat(run));
             let inside = "a".repeat(run);
             let text = format!("{}b{inside}b{}", "a".repeat(before), "a".repeat(after));

@@ -4,6 +4,9 @@
 //! It rejects duplicate names in an object, because some parsers use the first value and others the
 //! last. It also rejects control characters in strings, unpaired surrogates, and text after the
 //! document.
+//!
+//! Specification:
+//! - <https://www.rfc-editor.org/rfc/rfc8259>
 
 /// Maximum nesting depth. Policies need six levels: statement list, statement, condition, operator,
 /// key, values.

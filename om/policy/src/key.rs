@@ -4,6 +4,10 @@
 //! never sets (`aws:SourceVpc`). A condition on such a key is evaluated as if the key were absent.
 //! A bucket policy with an unknown key is rejected, because a denial with a misspelled key would
 //! deny nothing.
+//!
+//! Specification:
+//! - <https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_condition-keys.html>
+//! - <https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazons3.html>
 
 use std::fmt;
 

@@ -26,7 +26,7 @@ mod resource;
 mod template;
 
 pub use action::Action;
-pub use context::{Budget, Context, Fact, Facts};
+pub use context::{Budget, Context, ContextValue, ContextValues};
 pub use dates::{format as format_date, parse as parse_date};
 pub use decide::{
     Decision, Grants, KnownConditions, Layer, Policies, Reason, Source, StatementPosition, decide,

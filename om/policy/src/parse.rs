@@ -1,4 +1,7 @@
 //! Parses the text of a policy and rejects anything ambiguous.
+//!
+//! Specification:
+//! - <https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_grammar.html>
 
 use super::action::Actions;
 use super::condition;

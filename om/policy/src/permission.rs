@@ -1,5 +1,8 @@
 //! All S3 permissions, with the names that policies use. Each operation decides which of them it
 //! needs.
+//!
+//! Specification:
+//! - <https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazons3.html>
 
 use std::fmt;
 

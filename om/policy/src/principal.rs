@@ -3,6 +3,9 @@
 //! A statement that names an account matches all callers from that account. An `Allow` in such a
 //! statement is sufficient for the account's root user. Other users and roles also need a policy of
 //! their own that allows the request. A user, role or session is named by its ARN.
+//!
+//! Specification:
+//! - <https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_elements_principal.html>
 
 use std::fmt;
 

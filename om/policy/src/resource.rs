@@ -9,6 +9,9 @@
 //! policy does not need the volume, because it applies only to its own bucket. In an identity
 //! policy, an ARN without a volume allows access only in the identity's own volume, but denies
 //! access in every volume.
+//!
+//! Specification:
+//! - <https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_elements_resource.html>
 
 use std::borrow::Cow;
 

@@ -3,11 +3,14 @@
 //!
 //! The value of a variable is inserted literally: a `*` in a user name is not a wildcard. A string
 //! that contains a variable without a value or a default matches nothing.
+//!
+//! Specification:
+//! - <https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_variables.html>
 
 use std::borrow::Cow;
 
 use super::MalformedPolicy;
-use super::context::{Context, Found};
+use super::context::{Context, KeyLookup};
 use super::glob::{Glob, Token, tokens};
 use super::key::{Key, KeyName};
 
@@ -48,10 +51,12 @@ impl Piece {
         context: &'c Context<'_>,
     ) -> Option<Cow<'c, str>> {
         let value = match context.find(key) {
-            Found::One(Cow::Borrowed(fact)) => Some(fact.text()),
-            Found::One(Cow::Owned(fact)) => Some(Cow::Owned(fact.text().into_owned())),
+            KeyLookup::One(Cow::Borrowed(context_value)) => Some(context_value.text()),
+            KeyLookup::One(Cow::Owned(context_value)) => {
+                Some(Cow::Owned(context_value.text().into_owned()))
+            }
             // If the key has several values, it is unclear which one to insert.
-            Found::Absent | Found::Many(_) => None,
+            KeyLookup::Absent | KeyLookup::Many(_) => None,
         };
         value
             .filter(|value| !value.is_empty())

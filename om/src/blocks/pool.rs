@@ -225,7 +225,10 @@ impl BlockPool {
                 if let Err(error) =
                     pool.refill(replication, 0, &[], Instant::now() + SCM_TIMEOUT).await
                 {
-                    tracing::warn!(%error, "cannot lease blocks from the SCM in advance, will retry");
+                    tracing::warn!(
+                        %error,
+                        "cannot lease blocks from the SCM in advance, will retry"
+                    );
                 }
                 pool.with_stock(replication, |stock, _| stock.is_refilling = false);
             });

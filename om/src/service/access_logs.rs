@@ -2,7 +2,7 @@
 //! write the logs.
 
 use bucket_config::LoggingConfiguration;
-use om_access::{AuthzContext, Denied, Identity, LogSource, RequestFacts};
+use om_access::{AuthzContext, Denied, Identity, LogSource, RequestProperties};
 use om_api as api;
 use om_core::access_logs;
 use om_core::namespace;
@@ -65,20 +65,21 @@ impl OmService {
             return Ok(());
         }
         let rules = self.bucket_access_cache.get(tables, &target)?;
-        let identity = Identity::LogDelivery(vec![LogSource::of(
+        let identity = Identity::LogDelivery(vec![LogSource::for_bucket(
             tables,
             &source.bucket,
             logging,
             Some(target.id),
         )?]);
         // Check with the same context as a delivery, which has no client address, headers or tags.
-        let facts = RequestFacts { now: self.clock.now(), ..RequestFacts::default() };
+        let properties =
+            RequestProperties { now: self.clock.now(), ..RequestProperties::default() };
         let account_block = namespace::user(tables, &target.owner)?
             .and_then(|owner| owner.block)
             .unwrap_or_default();
         let authz = AuthzContext {
             identity: &identity,
-            facts: &facts,
+            properties: &properties,
             bucket: &target,
             rules: &rules,
             account_block,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bucket_config::PublicAccessBlock;
 use om_access::{
     Action, Authorizer, AuthzContext, BucketAccessRules, Denied, Identity, NewObjectAccess,
-    RequestFacts, Target,
+    RequestProperties, Target,
 };
 use om_api as api;
 use om_core::ReplaceLimit;
@@ -19,7 +19,9 @@ use tables::{ReadTables, StorageFault};
 use types::{BucketPath, ObjectId, ObjectKey, RequestId, VersionId};
 
 use super::OmService;
-use super::calls::{BucketRefusal, ReadError, Refusal, denied, facts, find_bucket, unauthorized};
+use super::calls::{
+    BucketRefusal, ReadError, Refusal, denied, find_bucket, properties, unauthorized,
+};
 
 /// A bucket that a request has opened, with everything that determines what the request may do
 /// there.
@@ -29,7 +31,7 @@ pub(super) struct BucketAccess<'r> {
     pub(super) bucket: BucketRow,
     pub(super) rules: Arc<BucketAccessRules>,
     account_block: PublicAccessBlock,
-    pub(super) facts: RequestFacts<'r>,
+    pub(super) properties: RequestProperties<'r>,
     is_logged: bool,
     pub(super) is_form: bool,
     request: Option<RequestId>,
@@ -40,7 +42,7 @@ impl BucketAccess<'_> {
     pub(super) fn authz(&self) -> AuthzContext<'_> {
         AuthzContext {
             identity: &self.identity,
-            facts: &self.facts,
+            properties: &self.properties,
             bucket: &self.bucket,
             rules: &self.rules,
             account_block: self.account_block,
@@ -52,7 +54,8 @@ impl BucketAccess<'_> {
         let Some(request) = self.request else { return };
         let caller = self.authz().caller();
         let bucket = Some(self.bucket.path().to_string());
-        self.refusals.note(request, api::Explanation { at: self.facts.now, caller, bucket, why });
+        self.refusals
+            .note(request, api::Explanation { at: self.properties.now, caller, bucket, why });
     }
 
     pub(super) fn allow<R: Refusal>(
@@ -141,7 +144,8 @@ impl BucketAccess<'_> {
             && limit.forbids(tables, &self.bucket, key)?
         {
             self.note_refusal(format!(
-                "{action}: the bucket's ACL allows other accounts to replace and delete only their own objects"
+                "{action}: the bucket's ACL allows other accounts to replace and delete only their \
+                 own objects"
             ));
             return Err(denied(Denied::AccessDenied));
         }
@@ -237,7 +241,8 @@ impl BucketAccess<'_> {
             Err(missing) if self.authz().may_see_missing_key(action, key) => Ok(Err(missing)),
             Err(_) => {
                 self.note_refusal(format!(
-                    "{key} does not exist, but the response does not reveal this, because the caller may not list the bucket"
+                    "{key} does not exist, but the response does not reveal this, because the \
+                     caller may not list the bucket"
                 ));
                 Err(denied(Denied::AccessDenied))
             }
@@ -350,8 +355,11 @@ impl OmService {
         let account_block = owner.and_then(|owner| owner.block).unwrap_or_default();
         let is_weighed = rules.has_policy() || matches!(identity, Identity::Member(_));
         let resource_account = owner.filter(|_| is_weighed).map(|owner| owner.account_id());
-        let facts =
-            RequestFacts { expected_owner, resource_account, ..facts(by, self.clock.now()) };
+        let properties = RequestProperties {
+            expected_owner,
+            resource_account,
+            ..properties(by, self.clock.now())
+        };
         let is_logged = by.context().is_some_and(|context| context.is_logged);
         let is_form = by.context().is_some_and(|context| context.is_form);
         let entry = BucketAccess {
@@ -359,7 +367,7 @@ impl OmService {
             rules,
             account_block,
             bucket,
-            facts,
+            properties,
             is_logged,
             is_form,
             request: by.context().and_then(|context| context.request),

@@ -102,8 +102,8 @@ impl OmService {
                 let volume = request.bucket.volume();
                 let row = namespace::volume(tables, volume)?;
                 let owner = row.as_ref().map(|row| &row.owner);
-                let is_theirs = volume == identity.home()
-                    || (owner.is_some() && owner == identity.user_id());
+                let is_theirs =
+                    volume == identity.home() || (owner.is_some() && owner == identity.user_id());
                 if named_owner.is_some() || !is_theirs {
                     self.administer::<Rejected>(
                         tables,
@@ -130,7 +130,8 @@ impl OmService {
                     .unwrap_or_default();
                 if block.block_public_acls && acl.as_ref().is_some_and(Acl::is_public) {
                     let why = || {
-                        "s3:CreateBucket: the account blocks public access, so the ACL must not be public"
+                        "s3:CreateBucket: the account blocks public access, so the ACL must not be \
+                         public"
                             .to_owned()
                     };
                     self.refused_bucket(&request.by, &identity, Some(&request.bucket), why);

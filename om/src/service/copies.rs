@@ -163,8 +163,8 @@ fn allow_tags(
     let versioned = request.source_version.is_some();
     let read = if versioned { Action::GetObjectVersionTagging } else { Action::GetObjectTagging };
     source.entry.allow(read, Target::Object(&request.source_key, row))?;
-    let mut written = entry.facts.clone();
+    let mut written = entry.properties.clone();
     written.tags = &row.body.attributes.tags;
-    let authz = AuthzContext { facts: &written, ..entry.authz() };
+    let authz = AuthzContext { properties: &written, ..entry.authz() };
     authz.allow(Action::PutObjectTagging, Target::Key(&request.key)).map_err(denied)
 }

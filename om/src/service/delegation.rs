@@ -18,7 +18,7 @@ use tables::{ReadTables, StorageFault};
 use types::{IamErrorCode, IamValue, Millis, Timestamp};
 
 use super::OmService;
-use super::calls::{Kind, ReadError, call_error, denied, facts, proposal_id};
+use super::calls::{Kind, ReadError, call_error, denied, properties, proposal_id};
 use super::iam::{Rejected, check_parameters, refuse};
 use super::sts::{Delegated, Session, holder_of, signing_key_of};
 
@@ -125,7 +125,8 @@ impl OmService {
                 if !is_alive(tables, &row)? {
                     return Err(refuse(
                         IamErrorCode::NoSuchEntity,
-                        "the owner of the delegation token, or the key that requested it, no longer exists",
+                        "the owner of the delegation token, or the key that requested it, no \
+                         longer exists",
                     ));
                 }
                 let may = delegation
@@ -215,13 +216,14 @@ impl OmService {
         }
         Err(refuse(
             IamErrorCode::AccessDenied,
-            "delegation tokens need a permanent key: a temporary credential cannot get, renew or cancel them",
+            "delegation tokens need a permanent key: a temporary credential cannot get, renew or \
+             cancel them",
         ))
     }
 
     fn administers(&self, request: &Call, identity: &Identity) -> bool {
-        let facts = facts(&request.by, self.clock.now());
-        administer(identity, AdminAction::Administer, None, &facts).is_ok()
+        let properties = properties(&request.by, self.clock.now());
+        administer(identity, AdminAction::Administer, None, &properties).is_ok()
     }
 
     /// Returns the account that the request names, or `None` if it names none. Only the root user

@@ -11,6 +11,8 @@ use super::calls::{Kind, denied, proposal_id};
 use super::versions::granted;
 use crate::convert::IntoApi;
 
+type DeletionResult = Result<api::DeletedKey, api::DeleteKeyRejected>;
+
 impl OmService {
     pub(super) async fn delete_key(
         &self,
@@ -79,8 +81,7 @@ impl OmService {
         &self,
         cx: CallContext,
         request: api::DeleteKeys,
-    ) -> Result<Vec<Result<api::DeletedKey, api::DeleteKeyRejected>>, CallError<api::BucketRejected>>
-    {
+    ) -> Result<Vec<DeletionResult>, CallError<api::BucketRejected>> {
         if request.deletions.len() > MAX_DELETIONS {
             return Err(CallError::NotApplied(rpc::NotApplied::Refused(format!(
                 "{} deletions in one call, but at most {MAX_DELETIONS} are allowed",

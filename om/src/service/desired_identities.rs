@@ -112,7 +112,13 @@ impl OmService {
             })
             .await?;
         if is_revoked {
-            warn!(?account, user, %pair.access_key, "ignoring a configured access key that was revoked or replaced; configure another one");
+            warn!(
+                ?account,
+                user,
+                %pair.access_key,
+                "ignoring a configured access key that was revoked or replaced; configure \
+                 another one"
+            );
             return Ok(Ok(false));
         }
         let is_theirs = |row: &AccessKeyRow| {

@@ -78,19 +78,19 @@ impl OmService {
         bucket: &BucketRow,
         asked: Option<&api::RequestedEncryption>,
     ) -> Result<Option<ResolvedEncryption>, ReadError<R>> {
-        use api::RequestedEncryption as Asked;
+        use api::RequestedEncryption as Requested;
         let (key, context, bucket_key) = match asked {
-            Some(Asked::Unusable) => return Err(refuse(api::EncryptionRejected::Unusable)),
-            Some(Asked::Store) => return Ok(Some(ResolvedEncryption::Store)),
-            Some(Asked::Customer { salt, check }) => {
+            Some(Requested::Unusable) => return Err(refuse(api::EncryptionRejected::Unusable)),
+            Some(Requested::Store) => return Ok(Some(ResolvedEncryption::Store)),
+            Some(Requested::Customer { salt, check }) => {
                 return Ok(Some(ResolvedEncryption::Customer { salt: *salt, check: *check }));
             }
-            Some(Asked::Kms { key, context, bucket_key }) => {
+            Some(Requested::Kms { key, context, bucket_key }) => {
                 (key.clone(), context.clone(), *bucket_key)
             }
-            None | Some(Asked::ByDefault { .. }) => {
+            None | Some(Requested::ByDefault { .. }) => {
                 let bucket_key = match asked {
-                    Some(Asked::ByDefault { bucket_key }) => Some(*bucket_key),
+                    Some(Requested::ByDefault { bucket_key }) => Some(*bucket_key),
                     _ => None,
                 };
                 match namespace::bucket_document::<EncryptionConfiguration>(tables, bucket.id)? {
@@ -240,7 +240,7 @@ pub(super) struct Opening {
 impl Opening {
     /// Returns the parameters, or `None` if there are no encrypted bytes to read. `pieces` are the
     /// pieces whose locations are in this reply.
-    pub(super) fn of<R: EncryptionRefusal>(
+    pub(super) fn for_read<R: EncryptionRefusal>(
         identity: &Identity,
         encryption: Option<&Encryption>,
         sealed: Option<&Sealed>,

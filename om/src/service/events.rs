@@ -25,9 +25,9 @@ impl BucketAccess<'_> {
         self.bucket.notifications?;
         Some(Origin {
             user: self.identity.user_id().cloned(),
-            source: self.facts.source,
+            source: self.properties.source,
             request: cx.request_id.of_client(),
-            region: self.facts.region.map(str::to_owned),
+            region: self.properties.region.map(str::to_owned),
             is_form: self.is_form,
         })
     }

@@ -1,7 +1,7 @@
 //! IAM calls, which read and change identities. Each one is authorized within its account.
 
 use om_access::{
-    AdminAction, Identity, RequestFacts, administer, authorize_iam, explain_iam, simulate,
+    AdminAction, Identity, RequestProperties, administer, authorize_iam, explain_iam, simulate,
 };
 use om_api as api;
 use om_core::iam::{self, Call, Caller, ChangeIam, IamChange, Own, Query, Work};
@@ -13,7 +13,7 @@ use tables::ReadTables;
 use types::{IamError, IamErrorCode, IamValue};
 
 use super::OmService;
-use super::calls::{Kind, ReadError, Refusal, denied, facts, proposal_id};
+use super::calls::{Kind, ReadError, Refusal, denied, properties, proposal_id};
 use crate::secrets::{letters, new_secret};
 
 pub(super) type Rejected = api::IamRejected;
@@ -125,7 +125,7 @@ impl OmService {
         request: &api::IamCall,
     ) -> Result<Allowed, ReadError<Rejected>> {
         let identity = self.identity::<Rejected>(tables, &request.by)?;
-        let facts = facts(&request.by, self.clock.now());
+        let properties = properties(&request.by, self.clock.now());
         let query = Query(&request.parameters);
         let own = match &identity {
             Identity::User(account) => Some(account.clone()),
@@ -137,15 +137,18 @@ impl OmService {
         };
         // Credentials from GetSessionToken can use S3, but not IAM, where they could create
         // permanent keys. AWS has the same rule.
-        if matches!(&identity, Identity::Member(member) if member.is_temporary() && !member.has_role())
-        {
+        if matches!(
+            &identity,
+            Identity::Member(member) if member.is_temporary() && !member.has_role()
+        ) {
             self.refused(&request.by, &identity, || {
                 format!("iam:{}: session credentials cannot use IAM", request.action)
             });
             return Err(denied(om_access::Denied::AccessDenied));
         }
         check_parameters(&request.parameters)?;
-        let is_elsewhere = administer(&identity, AdminAction::Administer, None, &facts).is_ok();
+        let is_elsewhere =
+            administer(&identity, AdminAction::Administer, None, &properties).is_ok();
         let named =
             self.named_account(tables, own.as_ref(), &request.action, query, is_elsewhere)?;
         let (account, means_account) = match (named, own) {
@@ -168,7 +171,7 @@ impl OmService {
         let subject = call.as_ref().map_or(iam::Subject::Account, |call| call.subject.clone());
         let also = call.as_ref().ok().and_then(|call| call.also.clone());
         let tags = query.tags().unwrap_or_default();
-        let facts = RequestFacts { tags: &tags, ..facts };
+        let properties = RequestProperties { tags: &tags, ..properties };
         let mut more = conditions(query);
         if let Some((_, known)) = more.iter_mut().find(|(key, _)| key == "iam:PolicyARN") {
             // Use the ARN as it is stored, because its case may differ in the request.
@@ -179,9 +182,9 @@ impl OmService {
         let action = format!("iam:{}", request.action);
         for subject in [Some(subject), also].into_iter().flatten() {
             let arn = subject.arn(tables, &account)?;
-            authorize_iam(&identity, &action, &arn, &more, &facts).map_err(|why| {
+            authorize_iam(&identity, &action, &arn, &more, &properties).map_err(|why| {
                 self.refused(&request.by, &identity, || {
-                    explain_iam(&identity, &action, &arn, &more, &facts)
+                    explain_iam(&identity, &action, &arn, &more, &properties)
                 });
                 denied(why)
             })?;

@@ -83,7 +83,10 @@ struct SealedSecret {
 
 impl SealedSecret {
     /// Returns the secret of an active access key. Inactive keys cannot sign.
-    fn of(tables: &dyn ReadTables, access_key: &AccessKeyId) -> Result<Option<Self>, StorageFault> {
+    fn for_access_key(
+        tables: &dyn ReadTables,
+        access_key: &AccessKeyId,
+    ) -> Result<Option<Self>, StorageFault> {
         if let Some(row) =
             namespace::access_key(tables, access_key)?.filter(AccessKeyRow::is_active)
         {
@@ -132,7 +135,9 @@ impl OmService {
     ) -> Result<Option<(SealedSecret, Owner)>, CallError<R>> {
         self.log
             .read(cx.deadline, |tables| {
-                let Some(sealed) = SealedSecret::of(tables, access_key)? else { return Ok(None) };
+                let Some(sealed) = SealedSecret::for_access_key(tables, access_key)? else {
+                    return Ok(None);
+                };
                 let volume =
                     namespace::user(tables, &sealed.account)?.and_then(|account| account.volume);
                 let user = Names::new(tables).show(&sealed.account)?;
@@ -339,7 +344,12 @@ impl OmService {
             .await?;
         let pair = match pair {
             Some(pair) if known.is_revoked => {
-                warn!(user = ?id, access_key = %pair.access_key, "ignoring a configured access key that was revoked or replaced; configure another one");
+                warn!(
+                    user = ?id,
+                    access_key = %pair.access_key,
+                    "ignoring a configured access key that was revoked or replaced; configure \
+                     another one"
+                );
                 None
             }
             pair => pair,

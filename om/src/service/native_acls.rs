@@ -17,7 +17,7 @@ use types::{BucketName, BucketPath, IamErrorCode, IamValue, ObjectKey, VolumeNam
 
 use super::OmService;
 use super::bucket_access::BucketAccess;
-use super::calls::{BucketRefusal, Kind, ReadError, call_error, denied, facts, proposal_id};
+use super::calls::{BucketRefusal, Kind, ReadError, call_error, denied, properties, proposal_id};
 use super::delegation::{arn, principal};
 use super::iam::{Rejected, check_parameters, refuse};
 
@@ -71,7 +71,7 @@ enum AclRequest {
 }
 
 /// An ACL that the requester may read or set, in its current state.
-struct FoundAcl {
+struct AuthorizedAcl {
     on: NativeTarget,
     acl: NativeAcl,
     /// Account in which the names of grantees are looked up first.
@@ -137,7 +137,7 @@ impl OmService {
         by: &api::Requester,
         path: AclPath,
         asked: AclRequest,
-    ) -> Result<FoundAcl, ReadError<Rejected>> {
+    ) -> Result<AuthorizedAcl, ReadError<Rejected>> {
         let (volume, bucket) = match &path {
             AclPath::Volume(volume) => return self.of_volume(tables, by, volume.clone(), asked),
             AclPath::Bucket(volume, bucket)
@@ -188,7 +188,7 @@ impl OmService {
         let account = namespace::user(tables, &entry.bucket.owner)?
             .ok_or_else(|| denied(Denied::AccessDenied))?;
         let takes_public = !entry.authz().block().block_public_acls;
-        Ok(FoundAcl { on, acl, account, takes_public })
+        Ok(AuthorizedAcl { on, acl, account, takes_public })
     }
 
     fn of_volume(
@@ -197,7 +197,7 @@ impl OmService {
         by: &api::Requester,
         volume: VolumeName,
         asked: AclRequest,
-    ) -> Result<FoundAcl, ReadError<Rejected>> {
+    ) -> Result<AuthorizedAcl, ReadError<Rejected>> {
         let identity = self.identity::<Rejected>(tables, by)?;
         let account = identity.account().cloned().ok_or_else(|| denied(Denied::AccessDenied))?;
         let row = namespace::volume(tables, &volume)?;
@@ -205,7 +205,7 @@ impl OmService {
         let action =
             if asked == AclRequest::Get { VolumeAclAction::Get } else { VolumeAclAction::Put };
         let owner = row.as_ref().map(|row| &row.owner);
-        authorize_volume_acl(&identity, action, owner, &acl, &facts(by, self.clock.now()))
+        authorize_volume_acl(&identity, action, owner, &acl, &properties(by, self.clock.now()))
             .map_err(|why| {
                 self.refused(by, &identity, || {
                     format!(
@@ -217,7 +217,7 @@ impl OmService {
         if row.is_none() && !volume.is_s3v() {
             return Err(refuse(IamErrorCode::NoSuchEntity, "the volume does not exist"));
         }
-        Ok(FoundAcl { on: NativeTarget::Volume(volume), acl, account, takes_public: true })
+        Ok(AuthorizedAcl { on: NativeTarget::Volume(volume), acl, account, takes_public: true })
     }
 }
 
@@ -246,7 +246,7 @@ fn is_root_of(identity: &Identity, row: &KeyRow) -> bool {
 
 fn entries(
     tables: &dyn ReadTables,
-    found: &FoundAcl,
+    found: &AuthorizedAcl,
     texts: &[&str],
     asked: AclRequest,
 ) -> Result<Vec<NativeEntry>, ReadError<Rejected>> {
@@ -287,7 +287,7 @@ fn entries(
 
 fn grantee(
     tables: &dyn ReadTables,
-    found: &FoundAcl,
+    found: &AuthorizedAcl,
     parsed: ParsedGrantee<'_>,
     asked: AclRequest,
 ) -> Result<Option<NativeGrantee>, StorageFault> {

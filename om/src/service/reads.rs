@@ -150,7 +150,7 @@ impl OmService {
                 pieces.truncate(MAX_PIECES);
                 let encryption = row.body.encryption.as_ref();
                 let opening =
-                    Opening::of(&entry.identity, encryption, sealed.as_ref(), span, &pieces)?;
+                    Opening::for_read(&entry.identity, encryption, sealed.as_ref(), span, &pieces)?;
                 let parts = part_list(&row.body, request.wanted);
                 let ends = self
                     .lifecycles

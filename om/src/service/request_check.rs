@@ -14,7 +14,11 @@ pub(super) trait RequestCheck {
 }
 
 macro_rules! asks {
-    (writes: $($write:ident),* $(,)?; by: $($named:ident),* $(,)?; nobody: $($nobody:ty),* $(,)?) => {
+    (
+        writes: $($write:ident),* $(,)?;
+        by: $($named:ident),* $(,)?;
+        nobody: $($nobody:ty),* $(,)?
+    ) => {
         $(impl RequestCheck for api::$write {
             fn by(&self) -> Option<&api::Requester> { Some(&self.by) }
             const WRITES: bool = true;
@@ -31,12 +35,16 @@ macro_rules! asks {
 asks! {
     writes: OpenKey, AllocateBlocks, CommitKey;
     by: CreateBucket, DeleteBucket, GetBucket, ListBuckets, LookupKey, DeleteKey, DeleteKeys,
-        CopyKey, ListKeys, CreateUpload, OpenPart, CommitPart, CopyPart, ListParts, CompleteUpload, AbortUpload, ListUploads,
-        CreateSecret, RevokeSecret, ListUsers, CreateAccount, UpdateAccount, DeleteAccount, SetVersioning, SetBucketLock, ListVersions, UpdateVersion, RenameKey, AppendKey, GetBucketConfig,
-        SetBucketConfig, CreateKmsKey, ListKmsKeys, ChangeKmsKey, GetAcl, SetAcl, GetUndelivered, IamCall, Explain, GetAccountBlock, SetAccountBlock,
-        CreateVolume, GetVolume, ListVolumes, DeleteVolume, SetVolume, SetBucketQuota,
-        ListVolumeBuckets, ListChanges, ReadSnapshot;
-    nobody: (), api::LocateMove, api::FinishMove, api::SigningKeyRequest, api::SignatureV2, api::AbandonKey, api::GetServingSettings, api::GetLoggedBuckets, api::EnsureUser, api::EnsureIdentities, api::TransferLeadership
+        CopyKey, ListKeys, CreateUpload, OpenPart, CommitPart, CopyPart, ListParts, CompleteUpload,
+        AbortUpload, ListUploads, CreateSecret, RevokeSecret, ListUsers, CreateAccount,
+        UpdateAccount, DeleteAccount, SetVersioning, SetBucketLock, ListVersions, UpdateVersion,
+        RenameKey, AppendKey, GetBucketConfig, SetBucketConfig, CreateKmsKey, ListKmsKeys,
+        ChangeKmsKey, GetAcl, SetAcl, GetUndelivered, IamCall, Explain, GetAccountBlock,
+        SetAccountBlock, CreateVolume, GetVolume, ListVolumes, DeleteVolume, SetVolume,
+        SetBucketQuota, ListVolumeBuckets, ListChanges, ReadSnapshot;
+    nobody: (), api::LocateMove, api::FinishMove, api::SigningKeyRequest, api::SignatureV2,
+        api::AbandonKey, api::GetServingSettings, api::GetLoggedBuckets, api::EnsureUser,
+        api::EnsureIdentities, api::TransferLeadership
 }
 
 impl RequestCheck for api::Requester {

@@ -18,7 +18,7 @@ use types::{IamErrorCode, IamValue, LogIndex, Millis};
 use zeroize::Zeroizing;
 
 use super::OmService;
-use super::calls::{ReadError, call_error, denied, facts};
+use super::calls::{ReadError, call_error, denied, properties};
 use super::iam::{Rejected, check_parameters, new_id, refuse};
 use crate::secrets::new_secret;
 
@@ -216,7 +216,7 @@ impl OmService {
             ));
         }
         let asked = RoleRequest::read(tables, Query(&request.parameters))?;
-        let facts = facts(&request.by, self.clock.now());
+        let properties = properties(&request.by, self.clock.now());
         let allowed = authorize_assume_role(
             &asked.role,
             &asked.account,
@@ -224,12 +224,13 @@ impl OmService {
             Sts::Assume(&identity),
             &asked.tags,
             &asked.more,
-            &facts,
+            &properties,
         );
         allowed.map_err(|why| {
             self.refused(&request.by, &identity, || {
                 format!(
-                    "sts:AssumeRole on {}: not allowed by the role's trust policy or the caller's own policies",
+                    "sts:AssumeRole on {}: not allowed by the role's trust policy or the caller's \
+                     own policies",
                     asked.arn
                 )
             });
@@ -481,7 +482,7 @@ impl OmService {
                 let arn = arn(&asked.account, Named::OidcProvider, "/", &provider.url);
                 let claims = who.condition_keys();
                 let how = Sts::WebIdentity { provider: &arn, claims: &claims };
-                let facts = facts(&request.by, self.clock.now());
+                let properties = properties(&request.by, self.clock.now());
                 authorize_assume_role(
                     &asked.role,
                     &asked.account,
@@ -489,7 +490,7 @@ impl OmService {
                     how,
                     &tags,
                     &asked.more,
-                    &facts,
+                    &properties,
                 )
                 .map_err(denied)?;
                 let audience = who.audiences.first().cloned().unwrap_or_default();

@@ -34,7 +34,7 @@ fn show(row: &UploadRow, names: &mut Names<'_>) -> Result<api::UploadInfo, Stora
 }
 
 /// State of an upload in the tables.
-enum FoundUpload {
+enum UploadLookup {
     Open(UploadRow),
     Completed(CompletedRow),
     Nothing,
@@ -49,19 +49,19 @@ impl OmService {
         by: &'r api::Requester,
         (bucket, key, upload): (&BucketPath, &ObjectKey, UploadId),
         action: Action,
-    ) -> Result<(BucketAccess<'r>, UploadKey, FoundUpload), ReadError<R>> {
+    ) -> Result<(BucketAccess<'r>, UploadKey, UploadLookup), ReadError<R>> {
         let entry = self.open::<R>(tables, by, bucket)?;
         let at = UploadKey { bucket: entry.bucket.id, key: key.clone(), upload };
         let found = match namespace::upload(tables, &at)? {
-            Some(row) => FoundUpload::Open(row),
+            Some(row) => UploadLookup::Open(row),
             None => namespace::completed(tables, &at)?
-                .map_or(FoundUpload::Nothing, FoundUpload::Completed),
+                .map_or(UploadLookup::Nothing, UploadLookup::Completed),
         };
         let target = match &found {
-            FoundUpload::Open(row) | FoundUpload::Completed(CompletedRow { upload: row, .. }) => {
+            UploadLookup::Open(row) | UploadLookup::Completed(CompletedRow { upload: row, .. }) => {
                 Target::Upload(key, row)
             }
-            FoundUpload::Nothing => Target::Key(key),
+            UploadLookup::Nothing => Target::Key(key),
         };
         entry.allow(action, target)?;
         Ok((entry, at, found))
@@ -138,7 +138,7 @@ impl OmService {
                 let named = (&request.bucket, &request.key, request.upload);
                 let (entry, at, found) =
                     self.enter_upload::<Rejected>(tables, &request.by, named, Action::PutObject)?;
-                let FoundUpload::Open(upload) = found else {
+                let UploadLookup::Open(upload) = found else {
                     return Err(ReadError::Rejected(Rejected::NoSuchUpload));
                 };
                 if request.size.is_some_and(|size| size > self.config.max_put) {
@@ -280,11 +280,11 @@ impl OmService {
                 let (entry, at, found) = self.enter_upload(tables, &request.by, named, action)?;
                 let mut names = Names::new(tables);
                 let upload = match found {
-                    FoundUpload::Open(upload) => upload,
-                    FoundUpload::Completed(completed) => {
+                    UploadLookup::Open(upload) => upload,
+                    UploadLookup::Completed(completed) => {
                         return Ok(completed_page(completed, &mut names)?);
                     }
-                    FoundUpload::Nothing => {
+                    UploadLookup::Nothing => {
                         return Err(ReadError::Rejected(api::UploadRejected::NoSuchUpload));
                     }
                 };
@@ -321,12 +321,12 @@ impl OmService {
                 let (entry, at, found) =
                     self.enter_upload(tables, &request.by, named, Action::PutObject)?;
                 let limit = match found {
-                    FoundUpload::Open(_) => {
+                    UploadLookup::Open(_) => {
                         entry.allow_replacing(tables, Action::PutObject, &request.key)?
                     }
                     // In these cases, the command writes nothing. It may replay the reply to the
                     // original completion.
-                    FoundUpload::Completed(_) | FoundUpload::Nothing => None,
+                    UploadLookup::Completed(_) | UploadLookup::Nothing => None,
                 };
                 if request.condition.probes() {
                     entry.may_probe(tables, &request.key, None)?.map_err(denied)?;

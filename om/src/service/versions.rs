@@ -25,20 +25,25 @@ pub(super) fn granted(asked: Bypass, may: impl FnOnce(Action) -> bool) -> Bypass
 /// Adds the values from the request body that policies can check.
 fn describe<'r>(change: &'r api::VersionChange, entry: &mut BucketAccess<'r>) {
     match change {
-        api::VersionChange::Tags(tags) => entry.facts.tags = tags.as_deref().unwrap_or_default(),
+        api::VersionChange::Tags(tags) => {
+            entry.properties.tags = tags.as_deref().unwrap_or_default()
+        }
         api::VersionChange::Retention { retention: Some(retention), .. } => {
             let mode = match retention.mode {
                 RetentionMode::Governance => "GOVERNANCE",
                 RetentionMode::Compliance => "COMPLIANCE",
             };
-            entry.facts.more.push((KeyName::ObjectLockMode, mode.into()));
-            entry.facts.more.push((KeyName::ObjectLockRetainUntilDate, retention.until.into()));
+            entry.properties.more.push((KeyName::ObjectLockMode, mode.into()));
+            entry
+                .properties
+                .more
+                .push((KeyName::ObjectLockRetainUntilDate, retention.until.into()));
         }
         api::VersionChange::Retention { retention: None, .. } | api::VersionChange::Modified(_) => {
         }
         api::VersionChange::LegalHold(hold) => {
             entry
-                .facts
+                .properties
                 .more
                 .push((KeyName::ObjectLockLegalHold, if *hold { "ON" } else { "OFF" }.into()));
         }

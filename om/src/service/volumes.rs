@@ -15,7 +15,7 @@ use types::{Timestamp, VolumeName};
 
 use super::OmService;
 use super::buckets::{MAX_BUCKETS, Names, show as show_bucket};
-use super::calls::{Kind, ReadError, call_error, denied, facts, find_bucket, proposal_id};
+use super::calls::{Kind, ReadError, call_error, denied, find_bucket, properties, proposal_id};
 use crate::convert::IntoApi;
 
 type Rejected = api::VolumeRejected;
@@ -83,9 +83,9 @@ impl OmService {
         by: &api::Requester,
     ) -> Result<Viewer, ReadError<Rejected>> {
         let identity = self.administer(tables, by, AdminAction::ListBuckets, None)?;
-        let facts = facts(by, self.clock.now());
+        let properties = properties(by, self.clock.now());
         let is_admin =
-            om_access::administer(&identity, AdminAction::Administer, None, &facts).is_ok();
+            om_access::administer(&identity, AdminAction::Administer, None, &properties).is_ok();
         Ok(Viewer { identity, is_admin })
     }
 

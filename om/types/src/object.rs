@@ -31,7 +31,7 @@ pub enum SystemHeader {
 /// Attributes that a client sets on an object.
 ///
 /// This type is used in requests, log commands, the rows of uploads and objects, and replies. To
-/// add an attribute, add an `Option` field here. Nothing else needs to change.
+/// add an attribute, add an `Option` field here and follow the recipe in `docs/hacking.md`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
 pub struct ObjectAttributes {
     #[n(0)]

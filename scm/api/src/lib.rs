@@ -32,7 +32,8 @@ rpc::service! {
     /// leader serves the other calls.
     pub trait Scm = 2, client ScmClient, server ScmServer {
         /// Assigns an id to a datanode, or confirms the id that it already has.
-        1 register_datanode(RegisterDatanode) -> DatanodeRegistered, rejects RegisterRejected, from [Datanode];
+        1 register_datanode(RegisterDatanode) -> DatanodeRegistered,
+            rejects RegisterRejected, from [Datanode];
         /// Reports that a datanode is alive, and which replicas it has. The reply contains commands
         /// for the datanode.
         2 heartbeat(Heartbeat) -> HeartbeatReply, rejects HeartbeatRejected, from [Datanode];

@@ -50,7 +50,10 @@ impl Reconcile for Containers {
             scm.log().carry_out(CloseContainers { containers: close }).await?;
         }
         if !finish.is_empty() {
-            info!(containers = ?finish.iter().map(|f| f.container).collect::<Vec<_>>(), "containers closed");
+            info!(
+                containers = ?finish.iter().map(|f| f.container).collect::<Vec<_>>(),
+                "containers closed"
+            );
             scm.log().carry_out(FinishContainers { containers: finish }).await?;
         }
         if !drop.is_empty() {

@@ -38,7 +38,11 @@ pub(super) async fn run(scm: Arc<ScmService>) {
                     wake(scm.reconcilers());
                 }
                 Err(why) => {
-                    warn!(%why, term = now.term, "cannot start the leader's duties yet, will retry");
+                    warn!(
+                        %why,
+                        term = now.term,
+                        "cannot start the leader's duties yet, will retry"
+                    );
                     // Try again after the pause, or as soon as leadership changes.
                     let _ = tokio::time::timeout(PAUSE, leadership.changed()).await;
                     continue;

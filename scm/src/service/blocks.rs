@@ -92,7 +92,15 @@ impl ScmService {
         state.leases += 1;
         let lease = LeaseRequest { turn: state.leases, ..lease };
         let shares = plan_lease(tables, &state.view, &nodes, &lease, self.config().leases())?;
-        if shares.is_empty() { refused(LeaseRejected::NoPipeline) } else { Ok(Ok(shares)) }
+        if shares.is_empty() {
+            return refused(LeaseRejected::NoPipeline);
+        }
+        // The planner divides any count without a remainder and omits empty shares, which would
+        // create containers that get no blocks. A bad plan must not reach the log.
+        assert!(shares.iter().all(|share| share.count > 0), "a lease has an empty share");
+        let planned: u32 = shares.iter().map(|share| share.count).sum();
+        assert_eq!(planned, lease.count, "the shares must add up to the lease");
+        Ok(Ok(shares))
     }
 
     pub(super) fn locate(

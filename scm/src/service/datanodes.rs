@@ -61,7 +61,13 @@ impl ScmService {
                 ..Default::default()
             };
         })?;
-        info!(datanode = %id, name = %request.name, endpoint = %request.rpc_endpoint, returning = request.id.is_some(), "datanode registered");
+        info!(
+            datanode = %id,
+            name = %request.name,
+            endpoint = %request.rpc_endpoint,
+            returning = request.id.is_some(),
+            "datanode registered"
+        );
         Ok(DatanodeRegistered {
             id,
             cluster_id: cluster.id.to_string(),

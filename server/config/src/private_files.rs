@@ -18,7 +18,8 @@ pub fn read_secret(path: &Path) -> io::Result<Vec<u8>> {
     let forbidden = if is_mounted { 0o037 } else { 0o077 };
     if mode & forbidden != 0 {
         let why = format!(
-            "{} is readable by others (mode {mode:o}): replace the secret and set the file's mode to 0600",
+            "{} is readable by others (mode {mode:o}): replace the secret and set the file's mode \
+             to 0600",
             path.display()
         );
         return Err(io::Error::new(io::ErrorKind::PermissionDenied, why));

@@ -19,7 +19,10 @@ pub(super) fn raft(status: &RaftStatus) -> Value {
         .iter()
         .map(|m| {
             json!({
-                "id": m.id.0, "endpoint": m.endpoint.0, "role": raft_role(m.role), "matched": m.matched,
+                "id": m.id.0,
+                "endpoint": m.endpoint.0,
+                "role": raft_role(m.role),
+                "matched": m.matched,
             })
         })
         .collect();
@@ -31,8 +34,14 @@ pub(super) fn raft(status: &RaftStatus) -> Value {
 /// Status of one member, as the member itself reports it.
 pub(super) fn member(status: &RaftStatus) -> Value {
     json!({
-        "me": status.me.0, "role": raft_role(status.role), "term": status.term, "leader": status.leader.map(|m| m.0),
-        "last_log": status.last_log, "applied": status.applied, "durable": status.durable, "purged": status.purged,
+        "me": status.me.0,
+        "role": raft_role(status.role),
+        "term": status.term,
+        "leader": status.leader.map(|m| m.0),
+        "last_log": status.last_log,
+        "applied": status.applied,
+        "durable": status.durable,
+        "purged": status.purged,
         "state_digest": status.state_digest, "problem": status.problem,
     })
 }
@@ -49,7 +58,9 @@ fn raft_role(role: RaftRole) -> &'static str {
 /// Converts a KMS key to JSON. The name of the key is in `id`, a field that all listings have.
 pub(super) fn kms_key(key: &KmsKeyInfo) -> Value {
     json!({
-        "id": key.key.0, "state": if key.is_enabled { "enabled" } else { "disabled" }, "versions": key.versions,
+        "id": key.key.0,
+        "state": if key.is_enabled { "enabled" } else { "disabled" },
+        "versions": key.versions,
         "created": format_iso8601(key.created), "rotated": format_iso8601(key.rotated),
     })
 }
@@ -58,14 +69,26 @@ pub(super) fn undelivered(found: &Undelivered) -> Value {
     let destinations: Vec<Value> = found
         .destinations
         .iter()
-        .map(|of| json!({"name": of.name, "waiting": of.waiting, "dead": of.dead, "configured": of.is_known}))
+        .map(|of| {
+            json!({
+                "name": of.name,
+                "waiting": of.waiting,
+                "dead": of.dead,
+                "configured": of.is_known,
+            })
+        })
         .collect();
     let dead: Vec<Value> = found
         .dead
         .iter()
         .map(|dead| {
             let event: Value = serde_json::from_str(&dead.event).unwrap_or_default();
-            json!({"destination": dead.destination, "why": dead.why, "died": format_iso8601(dead.died), "event": event})
+            json!({
+                "destination": dead.destination,
+                "why": dead.why,
+                "died": format_iso8601(dead.died),
+                "event": event,
+            })
         })
         .collect();
     json!({"destinations": destinations, "dead": dead, "revived": found.revived})
@@ -75,10 +98,19 @@ pub(super) fn om(overview: &OmOverview) -> Value {
     let background: Vec<Value> = overview
         .background
         .iter()
-        .map(|b| json!({"name": b.name, "passes": b.passes, "failures": b.failures, "last_error": b.last_error}))
+        .map(|b| {
+            json!({
+                "name": b.name,
+                "passes": b.passes,
+                "failures": b.failures,
+                "last_error": b.last_error,
+            })
+        })
         .collect();
     json!({
-        "buckets": overview.buckets, "deleted_pending": overview.deleted_pending, "open_keys": overview.open_keys,
+        "buckets": overview.buckets,
+        "deleted_pending": overview.deleted_pending,
+        "open_keys": overview.open_keys,
         "background": background, "can_write": overview.can_write,
         "cannot_write_because": overview.cannot_write_because,
         "failed_reads": overview.failed_reads, "unreadable": overview.unreadable,
@@ -90,12 +122,16 @@ pub(super) fn scm(overview: &ScmOverview) -> Value {
         "cluster_id": overview.cluster_id,
         "safe_mode": {"on": overview.safe_mode.is_on, "waits_for": overview.safe_mode.reasons},
         "datanodes": {
-            "healthy": overview.healthy_datanodes, "stale": overview.stale_datanodes, "dead": overview.dead_datanodes,
+            "healthy": overview.healthy_datanodes,
+            "stale": overview.stale_datanodes,
+            "dead": overview.dead_datanodes,
         },
         "open_pipelines": overview.open_pipelines, "containers": overview.containers,
         "under_replicated": overview.under_replicated, "missing": overview.missing,
         "blocks_to_delete": overview.blocks_to_delete,
-        "damaged_blocks": overview.damaged_blocks, "lost_blocks": overview.lost_blocks, "read_errors": overview.read_errors,
+        "damaged_blocks": overview.damaged_blocks,
+        "lost_blocks": overview.lost_blocks,
+        "read_errors": overview.read_errors,
     })
 }
 
@@ -106,7 +142,11 @@ pub(super) fn storage(datanodes: &[DatanodeInfo]) -> Value {
     let disks: Vec<&DiskReport> =
         living.flat_map(|datanode| &datanode.disks).filter(|disk| disk.failed.is_none()).collect();
     let sum = |of: fn(&DiskReport) -> u64| disks.iter().map(|disk| of(disk)).sum::<u64>();
-    json!({"capacity": sum(|disk| disk.capacity), "used": sum(|disk| disk.used), "free": sum(|disk| disk.remaining)})
+    json!({
+        "capacity": sum(|disk| disk.capacity),
+        "used": sum(|disk| disk.used),
+        "free": sum(|disk| disk.remaining),
+    })
 }
 
 pub(super) fn datanode(info: &DatanodeInfo) -> Value {
@@ -115,14 +155,19 @@ pub(super) fn datanode(info: &DatanodeInfo) -> Value {
         .iter()
         .map(|d| {
             json!({
-                "path": d.path, "capacity": d.capacity, "used": d.used, "remaining": d.remaining, "failed": d.failed,
+                "path": d.path,
+                "capacity": d.capacity,
+                "used": d.used,
+                "remaining": d.remaining,
+                "failed": d.failed,
                 "read_errors": d.read_errors,
             })
         })
         .collect();
     json!({
         "id": info.id.0, "name": info.name, "state": datanode_state(info.state),
-        "data_endpoint": info.data_endpoint.0, "last_heartbeat_ms": info.last_heartbeat.map(|t| t.0),
+        "data_endpoint": info.data_endpoint.0,
+        "last_heartbeat_ms": info.last_heartbeat.map(|t| t.0),
         "disks": disks, "containers": info.containers,
         "pipelines": info.pipelines.iter().map(|p| p.0).collect::<Vec<_>>(),
     })
@@ -144,7 +189,8 @@ pub(super) fn pipeline(info: &PipelineInfo) -> Value {
     };
     json!({
         "id": info.id.0, "state": state, "replication": replication(info.replication),
-        "members": info.members.iter().map(|d| d.0).collect::<Vec<_>>(), "leader": info.leader.map(|d| d.0),
+        "members": info.members.iter().map(|d| d.0).collect::<Vec<_>>(),
+        "leader": info.leader.map(|d| d.0),
     })
 }
 
@@ -230,6 +276,8 @@ pub(super) fn imported(issued: &IssuedSecret) -> Value {
 /// Converts a new key pair to JSON. No other function here returns a secret.
 pub(super) fn secret(issued: &IssuedSecret) -> Value {
     json!({
-        "user": issued.user.0, "access_key": issued.pair.access_key.0, "secret_key": issued.pair.secret_key.0,
+        "user": issued.user.0,
+        "access_key": issued.pair.access_key.0,
+        "secret_key": issued.pair.secret_key.0,
     })
 }

@@ -147,7 +147,7 @@ impl Roster {
 /// Next step of a process that has no member id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum NextStep {
-    Found,
+    CreateGroup,
     Join,
     Wait,
 }
@@ -160,7 +160,7 @@ fn plan_next_step(roster: &Roster, statuses: &BTreeMap<Endpoint, MembershipStatu
     }
     // A member that does not respond may have the log of an existing group.
     let all_answered = roster.others().all(|other| statuses.contains_key(other));
-    if roster.is_founder() && all_answered { NextStep::Found } else { NextStep::Wait }
+    if roster.is_founder() && all_answered { NextStep::CreateGroup } else { NextStep::Wait }
 }
 
 /// Adds this process to the Raft group of its role, and handles the other members' requests about
@@ -196,9 +196,13 @@ impl GroupFormation {
             Err(source) => return Err(FormationError::File { path, source }),
         };
         let membership = stored.filter(|stored| {
-            let has_lost_log = stored.has_begun_log == Some(true) && host.member_on_disk(group).is_none();
+            let has_lost_log =
+                stored.has_begun_log == Some(true) && host.member_on_disk(group).is_none();
             if has_lost_log {
-                error!(member = %stored.member, "the Raft log of this member is gone, so it joins again under a new id");
+                error!(
+                    member = %stored.member,
+                    "the Raft log of this member is gone, so it joins again under a new id"
+                );
             }
             !has_lost_log
         });
@@ -276,7 +280,7 @@ impl GroupFormation {
             }
             let statuses = self.ask_others(roster, connect).await;
             match plan_next_step(roster, &statuses) {
-                NextStep::Found => self.found(roster, &statuses, connect).await?,
+                NextStep::CreateGroup => self.found(roster, &statuses, connect).await?,
                 NextStep::Join => self.take_new_id(roster, connect).await?,
                 NextStep::Wait => {}
             }
@@ -344,7 +348,11 @@ impl GroupFormation {
             match self.client(connect, other).new_id(self.cx(NEW_ID_TIMEOUT), ()).await {
                 Ok(member) => return self.accept_id(member, None).map(drop),
                 Err(error) => {
-                    info!(%other, %error, "cannot get a member id from another member, will ask the next one")
+                    info!(
+                        %other,
+                        %error,
+                        "cannot get a member id from another member, will ask the next one"
+                    )
                 }
             }
         }
@@ -493,7 +501,11 @@ impl Formation for GroupFormation {
             return Ok(());
         }
         if has_moved {
-            warn!(member = %admission.member, endpoint = %admission.endpoint, "a member has a new address");
+            warn!(
+                member = %admission.member,
+                endpoint = %admission.endpoint,
+                "a member has a new address"
+            );
             group.remove(admission.member, cx.deadline).await.map_err(not_admitted)?;
         }
         if known.is_none() || has_moved {
@@ -505,7 +517,11 @@ impl Formation for GroupFormation {
         // A new member uses this endpoint now. The former member has lost its log, so its id must
         // never vote again.
         for former in former {
-            warn!(%former, now = %admission.member, "a new member replaces the former one at this endpoint");
+            warn!(
+                %former,
+                now = %admission.member,
+                "a new member replaces the former one at this endpoint"
+            );
             group.remove(former, cx.deadline).await.map_err(not_admitted)?;
         }
         group.promote(admission.member, cx.deadline).await.map_err(not_admitted)?;

@@ -273,7 +273,10 @@ async fn report_no_authority(
                 () = stop.started() => return,
                 accepted = listener.accept() => match accepted {
                     Ok(accepted) => accepted,
-                    Err(error) => { warn!(%error, "cannot accept a connection"); tokio::time::sleep(PAUSE).await; continue }
+                    Err(error) => { warn!(
+                        %error,
+                        "cannot accept a connection"
+                    ); tokio::time::sleep(PAUSE).await; continue }
                 },
             };
             let (tls, signer) = (tls.clone(), Arc::clone(&signer));

@@ -40,12 +40,19 @@ impl Renewal {
             Err(error) => return warn!(%error, "cannot renew the certificate, will retry"),
         };
         if identity.authority() != self.tls.identity().authority() {
-            return error!(node = %identity.node(), "the renewed certificate is from another cluster, ignoring it");
+            return error!(
+                node = %identity.node(),
+                "the renewed certificate is from another cluster, ignoring it"
+            );
         }
         let (renewed, present) = (identity.expires(), self.tls.identity().expires());
         if renewed <= present {
             // This happens if the SCM's clock is far behind.
-            return warn!(%renewed, %present, "the renewed certificate does not expire later than the current one, will retry");
+            return warn!(
+                %renewed,
+                %present,
+                "the renewed certificate does not expire later than the current one, will retry"
+            );
         }
         if let Err(error) = identity.store(&self.folder) {
             return error!(%error, "cannot store the renewed certificate");

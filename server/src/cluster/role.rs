@@ -447,8 +447,10 @@ pub(crate) async fn gateway(config: Config, parts: Parts) -> Result<(), Failed> 
 
     let audit = compose::audit(&start.config)?;
     let blocks = Arc::new(HttpBlocks::new(Arc::new(compose::TlsDial::new(tls))));
+    let gateway_config = compose::gateway_config(&start.config, &start.memory)?;
+    let region = gateway_config.region.clone();
     let gateway = gateway::Gateway::with_audit(
-        compose::gateway_config(&start.config, &start.memory)?,
+        gateway_config,
         Arc::clone(&om),
         blocks,
         clock,
@@ -473,13 +475,15 @@ pub(crate) async fn gateway(config: Config, parts: Parts) -> Result<(), Failed> 
         audit,
     };
     let admin = start.admin(Some(operations));
-    console::start(console, &start.config, s3_at, &gateway, &admin, &shutdown);
+    console::start(console, &start.config, &region, s3_at, &gateway, &admin, &shutdown);
     let admin = start.stages.roles.spawn(admin::serve(admin_listener, admin, shutdown.clone()));
     start.stages.roles.spawn_until(compose::watch_readiness(om, Arc::clone(&start.ready), entropy));
     info!(name = start.name, s3 = %s3_at, "gateway serving");
     let outcome = tokio::select! {
         served = gateway.serve(s3.tcp) => served.map_err(Failed::from),
-        stopped = admin => stopped.map_err(Failed::from).and_then(|served| served.map_err(Failed::from)),
+        stopped = admin => {
+            stopped.map_err(Failed::from).and_then(|served| served.map_err(Failed::from))
+        }
     };
     start.ready.end();
     start.stages.stop().await;
@@ -494,7 +498,9 @@ async fn until_stopped(
 ) -> Result<(), Failed> {
     let outcome = tokio::select! {
         () = stages.clients.started() => Ok(()),
-        stopped = admin => stopped.map_err(Failed::from).and_then(|served| served.map_err(Failed::from)),
+        stopped = admin => {
+            stopped.map_err(Failed::from).and_then(|served| served.map_err(Failed::from))
+        }
     };
     ready.end();
     if outcome.is_ok() {

@@ -28,7 +28,7 @@ use axum::http::uri::PathAndQuery;
 use axum::http::{HeaderValue, Method, Request, Response, StatusCode, Uri, header};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use gateway::{Gateway, Limits, Peer, RequestHandler};
+use gateway::{Gateway, Limits, Peer, Region, RequestHandler};
 use hyper::body::Incoming;
 use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
@@ -95,6 +95,7 @@ pub(crate) fn address(listener: Option<&Listener>) -> std::io::Result<Option<Soc
 pub(crate) fn start(
     listener: Option<Listener>,
     config: &Config,
+    region: &Region,
     s3: SocketAddr,
     gateway: &Gateway,
     admin: &Arc<Admin>,
@@ -103,7 +104,7 @@ pub(crate) fn start(
     let Some(Listener { tcp, tls }) = listener else { return };
     let console = Arc::new(Console {
         hosts: Hosts::new(config),
-        settings: settings(config, s3),
+        settings: settings(config, region, s3),
         page_policy: page_policy(config),
         entropy: Arc::clone(&admin.entropy),
         admin: AdminListener::for_admin(Arc::clone(admin)),
@@ -238,8 +239,7 @@ impl Console {
     }
 }
 
-fn settings(config: &Config, s3: SocketAddr) -> Value {
-    let region = gateway::Region::parse(&config.gateway.region).unwrap_or_default();
+fn settings(config: &Config, region: &Region, s3: SocketAddr) -> Value {
     let provider = config.console.oidc_client.as_ref().zip(config.oidc.issuers.first());
     json!({
         "version": env!("CARGO_PKG_VERSION"),

@@ -1,4 +1,8 @@
 //! Validates lifecycle documents.
+//!
+//! Specification:
+//! - <https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketLifecycleConfiguration.html>
+//! - <https://docs.aws.amazon.com/AmazonS3/latest/API/API_LifecycleRule.html>
 
 use std::collections::BTreeSet;
 
@@ -89,12 +93,14 @@ impl LifecycleRule {
             match (transition.after, self.expiration) {
                 (TransitionTime::Days(days), Some(Expiration::Days(end))) if days >= end => {
                     return Err(Invalid::argument(
-                        "'Days' in the Expiration action must be greater than 'Days' in the Transition action",
+                        "'Days' in the Expiration action must be greater than 'Days' in the \
+                         Transition action",
                     ));
                 }
                 (TransitionTime::Date(date), Some(Expiration::Date(end))) if date >= end => {
                     return Err(Invalid::argument(
-                        "'Date' in the Expiration action must be later than 'Date' in the Transition action",
+                        "'Date' in the Expiration action must be later than 'Date' in the \
+                         Transition action",
                     ));
                 }
                 (TransitionTime::Days(_), Some(Expiration::Date(_)))
@@ -127,8 +133,8 @@ impl LifecycleRule {
                 .is_some_and(|expiration| transition.days >= expiration.days)
             {
                 return Err(Invalid::argument(
-                    "'NoncurrentDays' in the NoncurrentVersionExpiration action must be greater than 'NoncurrentDays' in the \
-                     NoncurrentVersionTransition action",
+                    "'NoncurrentDays' in the NoncurrentVersionExpiration action must be greater \
+                     than 'NoncurrentDays' in the NoncurrentVersionTransition action",
                 ));
             }
         }
@@ -177,7 +183,8 @@ fn newer_versions(count: Option<u32>, action: &str) -> Result<(), Invalid> {
             "'NewerNoncurrentVersions' for {action} action must be a positive integer"
         ))),
         Some(count) if count > MAX_NEWER_VERSIONS => Err(Invalid::argument(format!(
-            "'NewerNoncurrentVersions' for {action} action must be less than or equal to {MAX_NEWER_VERSIONS}"
+            "'NewerNoncurrentVersions' for {action} action must be less than or equal to \
+             {MAX_NEWER_VERSIONS}"
         ))),
         Some(_) | None => Ok(()),
     }
@@ -194,7 +201,8 @@ fn distinct<'c>(mut classes: impl Iterator<Item = &'c str>) -> Result<(), Invali
 
 fn mixed_times() -> Invalid {
     Invalid::request(
-        "Found mixed 'Date' and 'Days' based Expiration and Transition actions in one lifecycle rule",
+        "Found mixed 'Date' and 'Days' based Expiration and Transition actions in one \
+         lifecycle rule",
     )
 }
 

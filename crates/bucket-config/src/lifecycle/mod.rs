@@ -10,7 +10,8 @@ use minicbor::{Decode, Encode};
 use types::Timestamp;
 
 pub use plan::{
-    Current, Day, Expiry, LifecycleAction, Noncurrent, NoncurrentVersion, ObjectFacts, StaleUpload,
+    Current, Day, Expiry, LifecycleAction, LifecycleObject, Noncurrent, NoncurrentVersion,
+    StaleUpload,
 };
 
 use crate::tagging::Tag;

@@ -1,4 +1,8 @@
 //! Applies lifecycle rules to a single object, version or upload at a given time.
+//!
+//! Specification:
+//! - <https://docs.aws.amazon.com/AmazonS3/latest/userguide/intro-lifecycle-rules.html>
+//! - <https://docs.aws.amazon.com/AmazonS3/latest/userguide/lifecycle-transition-general-considerations.html>
 
 use types::{Millis, Timestamp};
 
@@ -44,7 +48,7 @@ impl Day {
 
 /// Properties of an object that rules can refer to.
 #[derive(Debug, Clone, Copy)]
-pub struct ObjectFacts<'a> {
+pub struct LifecycleObject<'a> {
     pub key: &'a str,
     pub size: u64,
     pub tags: &'a [(String, String)],
@@ -72,7 +76,7 @@ pub enum LifecycleAction<'a> {
 #[derive(Debug, Clone, Copy)]
 pub enum Current<'a> {
     Object {
-        facts: ObjectFacts<'a>,
+        properties: LifecycleObject<'a>,
         modified: Timestamp,
     },
     /// A delete marker that does not hide any version. Other delete markers must not expire,
@@ -96,7 +100,7 @@ pub struct Noncurrent<'a> {
 
 #[derive(Debug, Clone, Copy)]
 pub enum NoncurrentVersion<'a> {
-    Object(ObjectFacts<'a>),
+    Object(LifecycleObject<'a>),
     /// The key of a delete marker.
     Marker(&'a str),
 }
@@ -111,11 +115,11 @@ impl LifecycleConfiguration {
     /// Returns when the current version expires, for the `x-amz-expiration` header.
     pub fn expiry(
         &self,
-        facts: ObjectFacts<'_>,
+        properties: LifecycleObject<'_>,
         modified: Timestamp,
         day: Day,
     ) -> Option<Expiry<'_>> {
-        let ends = self.rules_for(facts).filter_map(|rule| {
+        let ends = self.rules_for(properties).filter_map(|rule| {
             let at = match rule.expiration? {
                 Expiration::Days(days) => day.after(modified, days),
                 Expiration::Date(date) => date,
@@ -132,8 +136,8 @@ impl LifecycleConfiguration {
         now: Timestamp,
         day: Day,
     ) -> LifecycleAction<'_> {
-        let (facts, modified) = match current {
-            Current::Object { facts, modified } => (facts, modified),
+        let (properties, modified) = match current {
+            Current::Object { properties, modified } => (properties, modified),
             Current::LoneMarker { key, modified } => {
                 return if self.ends_marker(key, modified, now, day) {
                     LifecycleAction::Expire
@@ -142,11 +146,13 @@ impl LifecycleConfiguration {
                 };
             }
         };
-        if self.expiry(facts, modified, day).is_some_and(|expiry| expiry.at <= now) {
+        if self.expiry(properties, modified, day).is_some_and(|expiry| expiry.at <= now) {
             return LifecycleAction::Expire;
         }
-        let due =
-            self.rules_for(facts).filter(|rule| self.may_move(facts, rule)).flat_map(|rule| {
+        let due = self
+            .rules_for(properties)
+            .filter(|rule| self.may_move(properties, rule))
+            .flat_map(|rule| {
                 rule.transitions.iter().map(|transition| {
                     let at = match transition.after {
                         TransitionTime::Days(days) => day.after(modified, days),
@@ -155,7 +161,7 @@ impl LifecycleConfiguration {
                     (at, transition.storage_class.as_str())
                 })
             });
-        latest(due, now, facts.storage_class)
+        latest(due, now, properties.storage_class)
     }
 
     /// Returns `None` if no rule expires this noncurrent version yet. Otherwise, returns the number
@@ -167,7 +173,7 @@ impl LifecycleConfiguration {
         day: Day,
     ) -> Option<u32> {
         let about_it = |rule: &&LifecycleRule| match version.what {
-            NoncurrentVersion::Object(facts) => rule.scope.holds(facts),
+            NoncurrentVersion::Object(properties) => rule.scope.holds(properties),
             NoncurrentVersion::Marker(key) => rule.scope.holds_marker(key),
         };
         let keeps = self.enabled().filter(about_it).filter_map(|rule| {
@@ -188,9 +194,13 @@ impl LifecycleConfiguration {
         if self.end_of_noncurrent(version, now, day).is_some() {
             return LifecycleAction::Expire;
         }
-        let NoncurrentVersion::Object(facts) = version.what else { return LifecycleAction::Stay };
-        let due =
-            self.rules_for(facts).filter(|rule| self.may_move(facts, rule)).flat_map(|rule| {
+        let NoncurrentVersion::Object(properties) = version.what else {
+            return LifecycleAction::Stay;
+        };
+        let due = self
+            .rules_for(properties)
+            .filter(|rule| self.may_move(properties, rule))
+            .flat_map(|rule| {
                 rule.noncurrent_transitions
                     .iter()
                     .filter(|transition| {
@@ -203,7 +213,7 @@ impl LifecycleConfiguration {
                         )
                     })
             });
-        latest(due, now, facts.storage_class)
+        latest(due, now, properties.storage_class)
     }
 
     pub fn aborts(&self, upload: StaleUpload<'_>, now: Timestamp, day: Day) -> bool {
@@ -238,23 +248,27 @@ impl LifecycleConfiguration {
         self.rules.iter().filter(|rule| rule.is_enabled)
     }
 
-    fn rules_for<'c>(&'c self, facts: ObjectFacts<'_>) -> impl Iterator<Item = &'c LifecycleRule> {
-        self.enabled().filter(move |rule| rule.scope.holds(facts))
+    fn rules_for<'c>(
+        &'c self,
+        properties: LifecycleObject<'_>,
+    ) -> impl Iterator<Item = &'c LifecycleRule> {
+        self.enabled().filter(move |rule| rule.scope.holds(properties))
     }
 
     /// Returns whether the rule may move the object. Small objects stay in their storage class
     /// unless the rule has a size condition.
-    fn may_move(&self, facts: ObjectFacts<'_>, rule: &LifecycleRule) -> bool {
+    fn may_move(&self, properties: LifecycleObject<'_>, rule: &LifecycleRule) -> bool {
         let minimum = self.transition_minimum.unwrap_or(TransitionMinimum::AllClasses128K);
-        facts.size >= SMALL_OBJECT
+        properties.size >= SMALL_OBJECT
             || minimum == TransitionMinimum::VariesByClass
             || rule.scope.has_size()
     }
 }
 
 impl RuleScope {
-    fn holds(&self, facts: ObjectFacts<'_>) -> bool {
-        self.holds_prefixes(facts.key) && self.conditions().all(|conditions| conditions.hold(facts))
+    fn holds(&self, properties: LifecycleObject<'_>) -> bool {
+        self.holds_prefixes(properties.key)
+            && self.conditions().all(|conditions| conditions.hold(properties))
     }
 
     /// A delete marker has neither a size nor tags, so rules with such conditions do not apply to
@@ -266,11 +280,12 @@ impl RuleScope {
 
 impl RuleConditions {
     /// Checks all conditions except the prefix.
-    fn hold(&self, facts: ObjectFacts<'_>) -> bool {
-        let has = |key: &str, value: &str| facts.tags.iter().any(|(k, v)| k == key && v == value);
+    fn hold(&self, properties: LifecycleObject<'_>) -> bool {
+        let has =
+            |key: &str, value: &str| properties.tags.iter().any(|(k, v)| k == key && v == value);
         self.tags.iter().all(|tag| has(&tag.key, &tag.value))
-            && self.size_greater_than.is_none_or(|above| facts.size > above)
-            && self.size_less_than.is_none_or(|below| facts.size < below)
+            && self.size_greater_than.is_none_or(|above| properties.size > above)
+            && self.size_less_than.is_none_or(|below| properties.size < below)
     }
 }
 
@@ -320,8 +335,8 @@ mod tests {
         LifecycleConfiguration { rules: rules.into(), transition_minimum: None }
     }
 
-    fn object(key: &str, size: u64) -> ObjectFacts<'_> {
-        ObjectFacts { key, size, tags: &[], storage_class: "STANDARD" }
+    fn object(key: &str, size: u64) -> LifecycleObject<'_> {
+        LifecycleObject { key, size, tags: &[], storage_class: "STANDARD" }
     }
 
     #[test]
@@ -382,9 +397,9 @@ mod tests {
             ("b/x", 11, &both, false),
             ("a/x", 11, &one, false),
         ] {
-            let facts = ObjectFacts { key, size, tags, storage_class: "STANDARD" };
+            let properties = LifecycleObject { key, size, tags, storage_class: "STANDARD" };
             assert_eq!(
-                lifecycle.expiry(facts, day(0), Day::Calendar).is_some(),
+                lifecycle.expiry(properties, day(0), Day::Calendar).is_some(),
                 expected,
                 "{key} {size} {tags:?}"
             );
@@ -399,20 +414,20 @@ mod tests {
         };
         let transitions = vec![to(7, "COLDER"), to(1, "COLD")];
         let lifecycle = with([LifecycleRule { transitions, ..expiring("r", "", 9) }]);
-        let fate = |now, storage_class| {
-            let facts = ObjectFacts { storage_class, ..object("a", 1 << 20) };
+        let action_for = |now, storage_class| {
+            let properties = LifecycleObject { storage_class, ..object("a", 1 << 20) };
             lifecycle.action_for_current(
-                Current::Object { facts, modified: day(0) },
+                Current::Object { properties, modified: day(0) },
                 day(now),
                 Day::Calendar,
             )
         };
-        assert_eq!(fate(0, "STANDARD"), LifecycleAction::Stay);
-        assert_eq!(fate(1, "STANDARD"), LifecycleAction::Move("COLD"));
-        assert_eq!(fate(6, "COLD"), LifecycleAction::Stay);
-        assert_eq!(fate(7, "STANDARD"), LifecycleAction::Move("COLDER"));
-        assert_eq!(fate(8, "COLDER"), LifecycleAction::Stay);
-        assert_eq!(fate(9, "COLDER"), LifecycleAction::Expire);
+        assert_eq!(action_for(0, "STANDARD"), LifecycleAction::Stay);
+        assert_eq!(action_for(1, "STANDARD"), LifecycleAction::Move("COLD"));
+        assert_eq!(action_for(6, "COLD"), LifecycleAction::Stay);
+        assert_eq!(action_for(7, "STANDARD"), LifecycleAction::Move("COLDER"));
+        assert_eq!(action_for(8, "COLDER"), LifecycleAction::Stay);
+        assert_eq!(action_for(9, "COLDER"), LifecycleAction::Expire);
     }
 
     #[test]
@@ -420,21 +435,21 @@ mod tests {
         let transitions =
             vec![Transition { after: TransitionTime::Days(0), storage_class: "COLD".into() }];
         let moving = LifecycleRule { transitions, ..rule("r", "") };
-        let fate = |lifecycle: &LifecycleConfiguration, size| {
-            let current = Current::Object { facts: object("a", size), modified: day(0) };
+        let action_for = |lifecycle: &LifecycleConfiguration, size| {
+            let current = Current::Object { properties: object("a", size), modified: day(0) };
             lifecycle.action_for_current(current, day(1), Day::Calendar)
                 == LifecycleAction::Move("COLD")
         };
-        assert!(!fate(&with([moving.clone()]), SMALL_OBJECT - 1));
-        assert!(fate(&with([moving.clone()]), SMALL_OBJECT));
+        assert!(!action_for(&with([moving.clone()]), SMALL_OBJECT - 1));
+        assert!(action_for(&with([moving.clone()]), SMALL_OBJECT));
         let varies = Some(TransitionMinimum::VariesByClass);
-        assert!(fate(
+        assert!(action_for(
             &LifecycleConfiguration { transition_minimum: varies, ..with([moving.clone()]) },
             1
         ));
         let sized = RuleConditions { size_greater_than: Some(0), ..RuleConditions::default() };
         let scope = RuleScope::Filter(RuleFilter { conditions: sized, and: None });
-        assert!(fate(&with([LifecycleRule { scope, ..moving }]), 1));
+        assert!(action_for(&with([LifecycleRule { scope, ..moving }]), 1));
     }
 
     #[test]
@@ -450,7 +465,7 @@ mod tests {
             noncurrent_transitions,
             ..rule("r", "")
         }]);
-        let fate = |now, newer| {
+        let action_for = |now, newer| {
             let version = Noncurrent {
                 what: NoncurrentVersion::Object(object("a", 1 << 20)),
                 since: day(0),
@@ -458,10 +473,10 @@ mod tests {
             };
             lifecycle.action_for_noncurrent(version, day(now), Day::Calendar)
         };
-        assert_eq!(fate(0, 9), LifecycleAction::Stay);
-        assert_eq!(fate(1, 9), LifecycleAction::Move("COLD"));
-        assert_eq!(fate(2, 5), LifecycleAction::Expire);
-        assert_eq!(fate(2, 4), LifecycleAction::Move("COLD"));
+        assert_eq!(action_for(0, 9), LifecycleAction::Stay);
+        assert_eq!(action_for(1, 9), LifecycleAction::Move("COLD"));
+        assert_eq!(action_for(2, 5), LifecycleAction::Expire);
+        assert_eq!(action_for(2, 4), LifecycleAction::Move("COLD"));
         let hidden =
             Noncurrent { what: NoncurrentVersion::Object(object("a", 1)), since: day(0), newer: 9 };
         assert_eq!(
@@ -516,7 +531,7 @@ mod tests {
 
     #[test]
     fn a_lone_delete_marker_expires_at_once_or_after_the_days_of_its_rule() {
-        let fate = |rule: LifecycleRule, now| {
+        let action_for = |rule: LifecycleRule, now| {
             with([rule]).action_for_current(
                 Current::LoneMarker { key: "a", modified: day(0) },
                 day(now),
@@ -527,17 +542,17 @@ mod tests {
             expiration: Some(Expiration::ExpiredDeleteMarker(goes)),
             ..rule("r", "")
         };
-        assert!(fate(marker(true), 0));
-        assert!(!fate(marker(false), 9));
-        assert!(!fate(expiring("r", "", 5), 4));
-        assert!(fate(expiring("r", "", 5), 5));
-        assert!(!fate(expiring("r", "b", 5), 9));
+        assert!(action_for(marker(true), 0));
+        assert!(!action_for(marker(false), 9));
+        assert!(!action_for(expiring("r", "", 5), 4));
+        assert!(action_for(expiring("r", "", 5), 5));
+        assert!(!action_for(expiring("r", "b", 5), 9));
         let tags = vec![Tag { key: "k".into(), value: String::new() }];
         let scope = RuleScope::Filter(RuleFilter {
             conditions: RuleConditions { tags, ..Default::default() },
             and: None,
         });
-        assert!(!fate(LifecycleRule { scope, ..expiring("r", "", 1) }, 9));
+        assert!(!action_for(LifecycleRule { scope, ..expiring("r", "", 1) }, 9));
     }
 
     #[test]

@@ -35,7 +35,11 @@ pub(super) async fn check_rows(group: Group) {
             Ok(true) => {}
             Ok(false) => return,
             Err(error) => {
-                return tracing::error!(group = %group.id(), %error, "a check of stored rows panicked");
+                return tracing::error!(
+                    group = %group.id(),
+                    %error,
+                    "a check of stored rows panicked"
+                );
             }
         }
         // Sleep three times as long as the step took, which limits the checks to 25% of a core.

@@ -108,7 +108,12 @@ impl Group {
         leadership: &mut watch::Receiver<Leadership>,
     ) -> Result<(), Fatal<TypeConfig>> {
         let began = Instant::now();
-        tracing::info!(group = %self.0.id, leader = lost.leader, term = lost.term, "lost the leader, starting an election");
+        tracing::info!(
+            group = %self.0.id,
+            leader = lost.leader,
+            term = lost.term,
+            "lost the leader, starting an election"
+        );
         let mut pauses = Pauses::new(&self.0.config.timings);
         while self.0.contact.last_message() <= began {
             // Send a leadership transfer request to this member's own Raft core. Its only effect

@@ -343,7 +343,10 @@ impl GroupEntry {
             Acknowledged::Restored => {
                 self.wal.save_missing(group, None);
                 self.raft.runtime_config().elect(true);
-                tracing::info!(%group, "the leader has restored the lost log entries; this member votes again");
+                tracing::info!(
+                    %group,
+                    "the leader has restored the lost log entries; this member votes again"
+                );
             }
         }
     }

@@ -56,11 +56,14 @@ impl Checks {
             drop(state);
             let found = check_all(core, rows);
             state = self.0.lock();
-            state.note_sums(found);
+            // If the check was skipped, the known violations remain.
+            if let Some(found) = found {
+                state.note_sums(found);
+            }
         }
         let Some(table) = state.unfinished.pop_front() else { return false };
-        state.look_again(core, rows, table);
-        match state.look_at_next(core, rows, table) {
+        state.recheck_broken(core, rows, table);
+        match state.check_next_rows(core, rows, table) {
             Ok(true) => state.unfinished.push_back(table),
             Ok(false) => drop(state.unreadable.remove(&table)),
             Err(fault) => state.note_unreadable(table, &fault),
@@ -83,21 +86,23 @@ impl Checks {
         };
         let rows = state.broken.len();
         Some(format!(
-            "{rows} rows break an invariant (see this member's log), for example in table {}: {what}",
+            "{rows} rows break an invariant (see this member's log), for example in table {}: \
+             {what}",
             table.name
         ))
     }
 }
 
-/// Checks the invariants that span several rows, unless there are too many rows.
-fn check_all(core: &impl Core, rows: &impl ReadTables) -> Vec<String> {
+/// Checks the invariants that span several rows. Returns `None` if there are too many rows, or if
+/// their size cannot be determined. The steps of the pass report unreadable tables.
+fn check_all(core: &impl Core, rows: &impl ReadTables) -> Option<Vec<String>> {
+    if !is_small(core, rows).ok()? {
+        return None;
+    }
     let mut found = Vec::new();
-    let checked = is_small(core, rows).and_then(|is_small| match is_small {
-        true => core.check_all(rows, &mut found),
-        false => Ok(()),
-    });
+    let checked = core.check_all(rows, &mut found);
     found.extend(checked.err().map(|fault| format!("the rows cannot be read: {fault}")));
-    found
+    Some(found)
 }
 
 fn is_small(core: &impl Core, rows: &impl ReadTables) -> Result<bool, StorageFault> {
@@ -125,9 +130,9 @@ impl State {
 
     /// Checks the broken rows of a table again. Rows that are now valid or have been deleted are
     /// removed from the list.
-    fn look_again(&mut self, core: &impl Core, rows: &impl ReadTables, table: Table) {
+    fn recheck_broken(&mut self, core: &impl Core, rows: &impl ReadTables, table: Table) {
         let is_broken = |key: &[u8]| match rows.get(table, key) {
-            Ok(Some(value)) => !matches!(judge(core, rows, table, key, &value), Ok(None)),
+            Ok(Some(value)) => !matches!(row_violations(core, rows, table, key, &value), Ok(None)),
             Ok(None) => false,
             Err(_) => true,
         };
@@ -135,7 +140,7 @@ impl State {
     }
 
     /// Checks the next rows of a table. Returns whether there are more.
-    fn look_at_next(
+    fn check_next_rows(
         &mut self,
         core: &impl Core,
         rows: &impl ReadTables,
@@ -149,7 +154,7 @@ impl State {
                 return Ok(Visit::Stop);
             }
             seen += 1;
-            let wrong = judge(core, rows, table, key, value)
+            let wrong = row_violations(core, rows, table, key, value)
                 .unwrap_or_else(|fault| Some(fault.to_string()));
             self.note(table, key, wrong);
             Ok(Visit::Next)
@@ -166,7 +171,12 @@ impl State {
     fn note_unreadable(&mut self, table: Table, fault: &StorageFault) {
         let from = self.positions.remove(&table).unwrap_or_default();
         if self.unreadable.insert(table, fault.to_string()).is_none() {
-            tracing::error!(table = table.name, from = %Hex(&from), %fault, "cannot read the rows of a table");
+            tracing::error!(
+                table = table.name,
+                from = %Hex(&from),
+                %fault,
+                "cannot read the rows of a table"
+            );
             metrics::counter!("invariant_violations_total", "table" => table.name).increment(1);
         }
     }
@@ -176,7 +186,12 @@ impl State {
         if self.broken.contains_key(&(table, key.to_vec())) {
             return;
         }
-        tracing::error!(table = table.name, row = %Hex(key), %wrong, "a row breaks an invariant; please report this as a bug");
+        tracing::error!(
+            table = table.name,
+            row = %Hex(key),
+            %wrong,
+            "a row breaks an invariant; please report this as a bug"
+        );
         metrics::counter!("invariant_violations_total", "table" => table.name).increment(1);
         if self.broken.len() < MAX_REMEMBERED {
             self.broken.insert((table, key.to_vec()), wrong);
@@ -184,7 +199,7 @@ impl State {
     }
 }
 
-fn judge(
+fn row_violations(
     core: &impl Core,
     rows: &impl ReadTables,
     table: Table,
@@ -283,7 +298,13 @@ mod tests {
         tables.put(OTHERS, b"large", vec![1; MAX_WHOLE]);
         tables.put(OTHERS, b"third", vec![1]);
         while checks.step(&NotZero, &tables) {}
-        assert_eq!(checks.violations(), None, "this would take too long");
+        assert_eq!(checks.violations(), Some(found), "a known violation is not forgotten");
+        let restarted = Checks::default();
+        while restarted.step(&NotZero, &tables) {}
+        assert_eq!(restarted.violations(), None, "this would take too long");
+        tables.delete(OTHERS, b"large");
+        while checks.step(&NotZero, &tables) {}
+        assert_eq!(checks.violations(), None, "two small rows are left");
     }
 
     /// Tables on a disk that returns errors.

@@ -356,7 +356,11 @@ proptest! {
             match step {
                 Step::Put(key, value) => {
                     apply(&machine, index, None, &format!("put 1 k{key:03} {value}"));
-                    model.put(LETTERS, format!("k{key:03}").as_bytes(), value.to_string().into_bytes());
+                    model.put(
+                        LETTERS,
+                        format!("k{key:03}").as_bytes(),
+                        value.to_string().into_bytes(),
+                    );
                 }
                 Step::Delete(key) => {
                     apply(&machine, index, None, &format!("del 1 k{key:03}"));
@@ -374,7 +378,8 @@ proptest! {
                 let mut seen = Vec::new();
                 tables.scan(LETTERS, b"k002", &mut |key, _| {
                     seen.push(key.to_vec());
-                    let number: u16 = std::str::from_utf8(&key[1..]).expect("text").parse().expect("a number");
+                    let number: u16 =
+                        std::str::from_utf8(&key[1..]).expect("text").parse().expect("a number");
                     Ok(Visit::SeekTo(format!("k{:03}", number + u16::from(jump)).into_bytes()))
                 }).expect("readable");
                 seen

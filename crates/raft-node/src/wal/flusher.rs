@@ -229,7 +229,11 @@ fn read_leaving(
         entries.iter().map(|entry| read::load_leaving(segment, *entry)).collect();
     read.unwrap_or_else(|error| {
         // Keep the segment. A reader that needs the entry will report the damage.
-        tracing::error!(segment = %segment.path.display(), %error, "cannot move entries out of the oldest segment");
+        tracing::error!(
+            segment = %segment.path.display(),
+            %error,
+            "cannot move entries out of the oldest segment"
+        );
         Vec::new()
     })
 }

@@ -208,7 +208,10 @@ impl Wal {
             // Raft never removes committed entries, so the request must come from an invalid
             // leader.
             if committed > after {
-                return Err(format!("{group}: entries up to {committed:?} are committed and cannot be removed after {after:?}"));
+                return Err(format!(
+                    "{group}: entries up to {committed:?} are committed and cannot be removed \
+                     after {after:?}"
+                ));
             }
             index.truncate(group, after);
             Ok(())

@@ -100,8 +100,9 @@ fn check_end(
         tracing::warn!(
             segment = %segment.path.display(),
             offset,
-            "the last write to the log is incomplete and was discarded; after a power failure or a kill this is normal, \
-             because the write was never acknowledged; otherwise check the disk: acknowledged operations may be lost"
+            "the last write to the log is incomplete and was discarded; after a power failure or a \
+             kill this is normal, because the write was never acknowledged; otherwise check the \
+             disk: acknowledged operations may be lost"
         );
     }
     Ok(())

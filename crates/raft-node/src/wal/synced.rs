@@ -107,7 +107,10 @@ impl SyncedNote {
 
 fn reported(outcome: io::Result<File>) -> Option<File> {
     let warn = |error: &io::Error| {
-        tracing::warn!(%error, "cannot record how far the log has been synced; damage at its end may go undetected");
+        tracing::warn!(
+            %error,
+            "cannot record how far the log has been synced; damage at its end may go undetected"
+        );
     };
     outcome.inspect_err(warn).ok()
 }

@@ -336,10 +336,20 @@ proptest! {
         start(&wal, GROUP);
         append(&wal, GROUP, 0..4);
         let path = segments(&dir).remove(0);
-        let synced_end = std::fs::read(&path).expect("reads").iter().rposition(|byte| *byte != 0).expect("frames") + 1;
+        let synced_end = std::fs::read(&path)
+            .expect("reads")
+            .iter()
+            .rposition(|byte| *byte != 0)
+            .expect("frames")
+            + 1;
         append(&wal, GROUP, 4..40);
         drop(wal);
-        let end = std::fs::read(&path).expect("reads").iter().rposition(|byte| *byte != 0).expect("frames") + 1;
+        let end = std::fs::read(&path)
+            .expect("reads")
+            .iter()
+            .rposition(|byte| *byte != 0)
+            .expect("frames")
+            + 1;
         for hole in holes {
             let from = synced_end.next_multiple_of(8) + ((end - synced_end) as f64 * hole) as usize;
             for at in from..(from + 64).min(end) {
@@ -632,9 +642,10 @@ fn a_log_without_its_last_segment_is_refused() {
     drop(wal);
     let last = segments(&dir).pop().expect("segments");
     std::fs::remove_file(&last).expect("exists");
-    assert!(
-        matches!(Wal::open(dir.path(), small()), Err(OpenError::Damaged { file, .. }) if file == last)
-    );
+    assert!(matches!(
+        Wal::open(dir.path(), small()),
+        Err(OpenError::Damaged { file, .. }) if file == last
+    ));
     repair_wal(dir.path(), true).expect("repairs");
     check_and_continue(&dir);
 }

@@ -144,12 +144,12 @@ async fn leadership_is_handed_over_on_request_and_watchers_notice() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
     let leader = cluster.leader().await;
     let to = cluster.follower().await;
-    let mut told = to.group.leadership();
+    let mut updates = to.group.leadership();
     leader.set("a", "1").await;
     leader.group.transfer_leadership(to.group.me(), soon()).await.expect("handed over");
     let heard = tokio::time::timeout(
         Duration::from_secs(10),
-        told.wait_for(|known: &Leadership| known.is_me),
+        updates.wait_for(|known: &Leadership| known.is_me),
     )
     .await;
     heard.expect("in time").expect("notified");

@@ -223,9 +223,10 @@ mod tests {
 
     #[test]
     fn a_line_has_the_fields_of_s3_in_order() {
-        let expected = "ada-id photos [06/Feb/2019:00:00:38 +0000] 192.0.2.3 bob-id 3E57427F3EXAMPLE REST.GET.OBJECT a%2520cat.jpg \
-                        \"GET /photos/a%20cat.jpg?versionId=7 HTTP/1.1\" 200 - 2662992 3462992 70 10 \"-\" \"curl/7.15.1\" 7 s9lz \
-                        SigV4 - QueryString s3.example.com - - -\n";
+        let expected = "ada-id photos [06/Feb/2019:00:00:38 +0000] 192.0.2.3 bob-id \
+            3E57427F3EXAMPLE REST.GET.OBJECT a%2520cat.jpg \"GET /photos/a%20cat.jpg?versionId=7 \
+            HTTP/1.1\" 200 - 2662992 3462992 70 10 \"-\" \"curl/7.15.1\" 7 s9lz SigV4 - \
+            QueryString s3.example.com - - -\n";
         assert_eq!(record().to_line(), expected);
         let refused = Record {
             requester: None,
@@ -237,7 +238,8 @@ mod tests {
         };
         assert_eq!(
             refused.to_line(),
-            "- - [01/Jan/1970:00:00:00 +0000] - - - - - \"-\" 403 AccessDenied - - 0 - \"-\" \"-\" - - - - - - - - Yes\n"
+            "- - [01/Jan/1970:00:00:00 +0000] - - - - - \"-\" 403 AccessDenied - - 0 - \"-\" \"-\" \
+             - - - - - - - - Yes\n"
         );
     }
 
@@ -269,7 +271,8 @@ mod tests {
     fn a_presigned_request_cannot_be_repeated_from_the_log() {
         let signed =
             "X-Amz-Date=1&X-Amz-Signature=abc&x-amz-security-token=t&Signature=s&versionId=2";
-        let shown = "X-Amz-Date=1&X-Amz-Signature=REDACTED&x-amz-security-token=REDACTED&Signature=REDACTED&versionId=2";
+        let shown = "X-Amz-Date=1&X-Amz-Signature=REDACTED&x-amz-security-token=REDACTED&Signature=\
+            REDACTED&versionId=2";
         assert_eq!(
             request_line("GET", "/b/k", signed, "HTTP/1.1"),
             format!("GET /b/k?{shown} HTTP/1.1")

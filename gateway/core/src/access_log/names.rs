@@ -44,7 +44,8 @@ pub fn object_key(delivery: &Delivery<'_>) -> String {
         }
     };
     format!(
-        "{prefix}{folders}{year:04}-{month:02}-{day:02}-{hour:02}-{minute:02}-{second:02}-{unique:016X}"
+        "{prefix}{folders}{year:04}-{month:02}-{day:02}-{hour:02}-{minute:02}-{second:02}-\
+         {unique:016X}"
     )
 }
 

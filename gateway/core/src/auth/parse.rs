@@ -26,8 +26,8 @@ pub fn parse(head: &RequestHead, accepted: AcceptedSignatures) -> Result<AuthReq
     let in_header = head.header("authorization")?;
     let (in_query, in_query_v2) = (is_presigned(head), v2::is_presigned(head));
     if [in_header.is_some(), in_query, in_query_v2].into_iter().filter(|way| *way).count() > 1 {
-        let why = "Only one auth mechanism allowed; only the X-Amz-Algorithm query parameter, Signature query string parameter \
-                   or the Authorization header should be specified";
+        let why = "Only one auth mechanism allowed; only the X-Amz-Algorithm query parameter, \
+            Signature query string parameter or the Authorization header should be specified";
         return Err(S3Error::invalid_argument(why, "Authorization", "[Authorization]"));
     }
     match in_header.as_deref() {
@@ -132,7 +132,10 @@ pub(crate) fn parse_credential(
     // Split from the right: the access key may contain slashes, but the scope cannot.
     let mut parts = text.rsplitn(5, '/');
     let mut next = || {
-        parts.next().ok_or("the Credential is mal-formed; expecting \"<YOUR-AKID>/YYYYMMDD/REGION/SERVICE/aws4_request\"")
+        parts.next().ok_or(
+            "the Credential is mal-formed; expecting \
+             \"<YOUR-AKID>/YYYYMMDD/REGION/SERVICE/aws4_request\"",
+        )
     };
     let (terminal, service, region, date, access_key) =
         (next()?, next()?, next()?, next()?, next()?);
@@ -210,8 +213,9 @@ fn parse_payload(value: &str) -> Result<PayloadMode, S3Error> {
     match hex::decode_to_slice(value, &mut hash) {
         Ok(()) => Ok(PayloadMode::Hash(hash)),
         Err(_) => {
-            let why = "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, STREAMING-UNSIGNED-PAYLOAD-TRAILER, \
-                       STREAMING-AWS4-HMAC-SHA256-PAYLOAD, STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER or a valid sha256 value.";
+            let why = "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, \
+                STREAMING-UNSIGNED-PAYLOAD-TRAILER, STREAMING-AWS4-HMAC-SHA256-PAYLOAD, \
+                STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER or a valid sha256 value.";
             Err(S3Error::invalid_argument(why, "x-amz-content-sha256", value))
         }
     }
@@ -284,8 +288,8 @@ fn query_error(why: &str) -> S3Error {
 fn presigned_value<'h>(head: &'h RequestHead, name: &str) -> Result<&'h str, S3Error> {
     presigned_optional(head, name)?.ok_or_else(|| {
         query_error(
-            "Query-string authentication version 4 requires the X-Amz-Algorithm, X-Amz-Credential, X-Amz-Signature, X-Amz-Date, \
-             X-Amz-SignedHeaders, and X-Amz-Expires parameters.",
+            "Query-string authentication version 4 requires the X-Amz-Algorithm, X-Amz-Credential, \
+             X-Amz-Signature, X-Amz-Date, X-Amz-SignedHeaders, and X-Amz-Expires parameters.",
         )
     })
 }
@@ -317,7 +321,8 @@ fn parse_expires(text: &str) -> Result<u64, S3Error> {
     match digits.parse() {
         Ok(seconds) if seconds <= MAX_EXPIRES_SECONDS => Ok(seconds),
         _ => Err(query_error(
-            "X-Amz-Expires must be less than a week (in seconds); that is, the given X-Amz-Expires must be less than 604800 seconds",
+            "X-Amz-Expires must be less than a week (in seconds); that is, the given X-Amz-Expires \
+             must be less than 604800 seconds",
         )),
     }
 }

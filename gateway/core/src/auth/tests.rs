@@ -73,9 +73,9 @@ fn documented_get() -> RequestHead {
             ("x-amz-date", DOC_DATE),
             (
                 "authorization",
-                "AWS4-HMAC-SHA256 Credential=AKIAIOSFODNN7EXAMPLE/20130524/us-east-1/s3/aws4_request,\
-                 SignedHeaders=host;range;x-amz-content-sha256;x-amz-date,\
-                 Signature=f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41",
+                "AWS4-HMAC-SHA256 Credential=AKIAIOSFODNN7EXAMPLE/20130524/us-east-1/s3/\
+                 aws4_request,SignedHeaders=host;range;x-amz-content-sha256;x-amz-date,Signature=\
+                 f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41",
             ),
         ],
     )
@@ -100,9 +100,10 @@ fn the_documented_requests_are_accepted() {
     assert!(authenticate(&documented_get(), at(DOC_DATE)).is_ok());
     let presigned = head(
         "GET",
-        "/test.txt?X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=AKIAIOSFODNN7EXAMPLE%2F20130524%2Fus-east-1%2Fs3%2Faws4_request\
-         &X-Amz-Date=20130524T000000Z&X-Amz-Expires=86400&X-Amz-SignedHeaders=host\
-         &X-Amz-Signature=aeeed9bbccd4d02ee5c0109b86d86835f995330da4c265957d157751f604d404",
+        "/test.txt?X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=\
+         AKIAIOSFODNN7EXAMPLE%2F20130524%2Fus-east-1%2Fs3%2Faws4_request&X-Amz-Date=\
+         20130524T000000Z&X-Amz-Expires=86400&X-Amz-SignedHeaders=host&X-Amz-Signature=\
+         aeeed9bbccd4d02ee5c0109b86d86835f995330da4c265957d157751f604d404",
         &[("host", "examplebucket.s3.amazonaws.com")],
     );
     assert!(authenticate(&presigned, at("20130524T235959Z")).is_ok());
@@ -244,7 +245,8 @@ fn the_values_of_a_repeated_header_are_signed_with_commas() {
     let build = |signature: &str, lines: &[&str]| {
         let authorization = format!(
             "AWS4-HMAC-SHA256 Credential={ACCESS}/20130524/us-east-1/s3/aws4_request, \
-             SignedHeaders=content-encoding;host;x-amz-content-sha256;x-amz-date, Signature={signature}"
+             SignedHeaders=content-encoding;host;x-amz-content-sha256;x-amz-date, \
+             Signature={signature}"
         );
         let mut headers = vec![
             ("host", "bucket.s3.amazonaws.com"),
@@ -261,8 +263,9 @@ fn the_values_of_a_repeated_header_are_signed_with_commas() {
         panic!("signed")
     };
     let canonical = format!(
-        "PUT\n/k\n\ncontent-encoding:gzip,aws-chunked\nhost:bucket.s3.amazonaws.com\nx-amz-content-sha256:{EMPTY}\n\
-         x-amz-date:{DOC_DATE}\n\ncontent-encoding;host;x-amz-content-sha256;x-amz-date\n{EMPTY}"
+        "PUT\n/k\n\ncontent-encoding:gzip,aws-chunked\nhost:bucket.s3.amazonaws.com\n\
+         x-amz-content-sha256:{EMPTY}\nx-amz-date:{DOC_DATE}\n\n\
+         content-encoding;host;x-amz-content-sha256;x-amz-date\n{EMPTY}"
     );
     let key = SigningKey::derive(SECRET, &Scope::s3("20130524", REGION));
     let signature = key.sign(&string_to_sign(&claim, canonical)).to_hex();
@@ -342,8 +345,9 @@ fn presigned(parameters: &str, headers: &[(&str, &str)]) -> RequestHead {
     head("PUT", &format!("/k?{parameters}"), &all)
 }
 
-const PRESIGNED: &str = "X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=AKIA%2F20130524%2Fus-east-1%2Fs3%2Faws4_request&\
-                         X-Amz-Date=20130524T000000Z&X-Amz-Expires=60&X-Amz-SignedHeaders=host&X-Amz-Signature=00";
+const PRESIGNED: &str = "X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=\
+    AKIA%2F20130524%2Fus-east-1%2Fs3%2Faws4_request&X-Amz-Date=20130524T000000Z&X-Amz-Expires=60&\
+    X-Amz-SignedHeaders=host&X-Amz-Signature=00";
 
 #[test]
 fn presigned_parameters_must_be_complete_unique_and_valid() {
@@ -471,7 +475,8 @@ fn a_date_header_is_sufficient() {
     for date in ["Fri, 24 May 2013 00:00:00 -0000", "Fri, 24 May 2013 00:00:00 GMT", DOC_DATE] {
         let unsigned = |signature: &str| {
             let value = format!(
-                "AWS4-HMAC-SHA256 Credential={ACCESS}/{scope}, SignedHeaders=date;host;x-amz-content-sha256, Signature={signature}"
+                "AWS4-HMAC-SHA256 Credential={ACCESS}/{scope}, \
+                 SignedHeaders=date;host;x-amz-content-sha256, Signature={signature}"
             );
             head(
                 "GET",
@@ -496,7 +501,8 @@ fn latin1_headers_may_be_signed_as_bytes_or_as_text() {
     let build = |signature: &str, value: &[u8]| {
         let authorization = format!(
             "AWS4-HMAC-SHA256 Credential={ACCESS}/20130524/us-east-1/s3/aws4_request, \
-             SignedHeaders=host;x-amz-content-sha256;x-amz-date;x-amz-meta-name, Signature={signature}"
+             SignedHeaders=host;x-amz-content-sha256;x-amz-date;x-amz-meta-name, \
+             Signature={signature}"
         );
         let headers: &[(&str, &[u8])] = &[
             ("host", b"bucket.s3.amazonaws.com"),
@@ -551,21 +557,39 @@ proptest! {
     ) {
         let encode = |text: &str, slash| crate::encoding::percent_encode(text.as_bytes(), slash);
         let path = encode(&key, crate::encoding::Slash::Kept);
-        let target = format!("/{path}?prefix={}&acl", encode(&parameter, crate::encoding::Slash::Encoded));
-        let location = if in_query { SignatureLocation::QueryParams } else { SignatureLocation::Headers };
+        let target =
+            format!("/{path}?prefix={}&acl", encode(&parameter, crate::encoding::Slash::Encoded));
+        let location =
+            if in_query { SignatureLocation::QueryParams } else { SignatureLocation::Headers };
         let headers = [("x-amz-meta-a", value.trim())];
         let head = sdk_signed("PUT", &target, &headers, location);
-        prop_assert!(authenticate(&head, at(DOC_DATE)).is_ok(), "{:?}", authenticate(&head, at(DOC_DATE)));
+        prop_assert!(
+            authenticate(&head, at(DOC_DATE)).is_ok(),
+            "{:?}",
+            authenticate(&head, at(DOC_DATE))
+        );
     }
 
     #[test]
-    fn no_header_or_query_makes_the_parser_panic(authorization in "(AWS4-HMAC-SHA256 |AWS )?[ -~]{0,60}", query in "((X-Amz-[A-Z][a-z]{0,8}|AWSAccessKeyId|Expires|Signature)=[ -~&&[^#<>\"`{}\\\\^| ]]{0,9}&){0,6}") {
+    fn no_header_or_query_makes_the_parser_panic(
+        authorization in "(AWS4-HMAC-SHA256 |AWS )?[ -~]{0,60}",
+        query in "((X-Amz-[A-Z][a-z]{0,8}|AWSAccessKeyId|Expires|Signature)=\
+                  [ -~&&[^#<>\"`{}\\\\^| ]]{0,9}&){0,6}",
+    ) {
         let host = ("host", "h");
-        let _ = parse(&head("GET", "/bucket/k", &[host, ("authorization", &authorization), ("x-amz-date", &authorization)]), AcceptedSignatures::V4AndV2);
+        let _ = parse(
+            &head(
+                "GET",
+                "/bucket/k",
+                &[host, ("authorization", &authorization), ("x-amz-date", &authorization)],
+            ),
+            AcceptedSignatures::V4AndV2,
+        );
         if let Ok(uri) = format!("/bucket/k?{query}").parse::<Uri>() {
             let mut headers = HeaderMap::new();
             headers.insert("host", HeaderValue::from_static("h"));
-            if let Ok(head) = RequestHead::parse(Method::GET, &uri, headers, &Addressing::default()) {
+            if let Ok(head) = RequestHead::parse(Method::GET, &uri, headers, &Addressing::default())
+            {
                 let _ = parse(&head, AcceptedSignatures::V4AndV2);
             }
         }

@@ -138,7 +138,8 @@ fn one_parameter<'h>(head: &'h RequestHead, name: &str) -> Result<&'h str, S3Err
     match (found.next(), found.next()) {
         (Some((_, value)), None) => Ok(value),
         _ => {
-            let why = "Query-string authentication requires the Signature, Expires and AWSAccessKeyId parameters, once each";
+            let why = "Query-string authentication requires the Signature, Expires and \
+                AWSAccessKeyId parameters, once each";
             Err(denied(why.to_owned()))
         }
     }

@@ -143,7 +143,8 @@ fn a_sub_resource_never_falls_back_to_the_plain_operation() {
 
 #[test]
 fn unknown_parameters_are_ignored() {
-    let presigned = "X-Amz-Signature=00&Content-Type=text%2Fplain&If-None-Match=*&Content-Length=5&response-content-type=";
+    let presigned = "X-Amz-Signature=00&Content-Type=text%2Fplain&If-None-Match=*&Content-Length=5&\
+        response-content-type=";
     for (method, target, operation) in [
         ("PUT", format!("/bucket/key?{presigned}"), S3Operation::PutObject),
         ("PUT", "/bucket/key?x-user=johndoe&utm_source=mail".into(), S3Operation::PutObject),

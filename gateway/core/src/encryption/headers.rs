@@ -72,7 +72,8 @@ pub fn check_transport(head: &RequestHead, is_secure: bool) -> Result<(), S3Erro
     };
     if !is_secure && head.headers.keys().any(is_customers) {
         return Err(S3Error::invalid_request(
-            "Requests specifying Server Side Encryption with Customer provided keys must be made over a secure connection.",
+            "Requests specifying Server Side Encryption with Customer provided keys must be made \
+             over a secure connection.",
         ));
     }
     Ok(())

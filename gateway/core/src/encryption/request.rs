@@ -62,17 +62,22 @@ impl CustomerKey {
             Some(_) => return Err(S3ErrorCode::InvalidEncryptionAlgorithmError.into()),
             None => {
                 return Err(wrong(
-                    "Requests specifying Server Side Encryption with Customer provided keys must provide a valid encryption algorithm.",
+                    "Requests specifying Server Side Encryption with Customer provided keys must \
+                     provide a valid encryption algorithm.",
                 ));
             }
         }
         let key = key.ok_or_else(|| {
             wrong(
-                "Requests specifying Server Side Encryption with Customer provided keys must provide an appropriate secret key.",
+                "Requests specifying Server Side Encryption with Customer provided keys must \
+                 provide an appropriate secret key.",
             )
         })?;
         let md5 = md5.ok_or_else(|| {
-            wrong("Requests specifying Server Side Encryption with Customer provided keys must provide the client calculated MD5 of the secret key.")
+            wrong(
+                "Requests specifying Server Side Encryption with Customer provided keys must \
+                 provide the client calculated MD5 of the secret key.",
+            )
         })?;
         let bytes = Zeroizing::new(base64_decode(&key).unwrap_or_default());
         let bytes: &[u8; 32] = bytes
@@ -84,7 +89,7 @@ impl CustomerKey {
         hasher.update(key.as_slice());
         let computed = hasher.finish().0;
         let agrees =
-            base64_decode(&md5).is_some_and(|told| told.as_slice().ct_eq(&computed).into());
+            base64_decode(&md5).is_some_and(|claimed| claimed.as_slice().ct_eq(&computed).into());
         if !agrees {
             return Err(wrong(
                 "The calculated MD5 hash of the key did not match the hash that was provided.",
@@ -145,20 +150,24 @@ impl WriteEncryption {
         match (method.as_deref(), customer) {
             (None, Some(key)) if !of_kms && bucket_key.is_none() => Ok(Self::Customer(key)),
             (method, Some(_)) => Err(wrong(
-                "Server Side Encryption with Customer provided key is incompatible with the encryption method specified",
+                "Server Side Encryption with Customer provided key is incompatible with the \
+                 encryption method specified",
                 method.unwrap_or_default(),
             )),
             (None, None) if of_kms => Err(wrong(
-                "Server Side Encryption with AWS KMS managed key requires HTTP header x-amz-server-side-encryption : aws:kms",
+                "Server Side Encryption with AWS KMS managed key requires HTTP header \
+                 x-amz-server-side-encryption : aws:kms",
                 "",
             )),
             (None, None) => Ok(Self::ByDefault { bucket_key }),
             (Some(AES256), None) if of_kms => Err(wrong(
-                "Server Side Encryption with AWS KMS managed key requires HTTP header x-amz-server-side-encryption : aws:kms",
+                "Server Side Encryption with AWS KMS managed key requires HTTP header \
+                 x-amz-server-side-encryption : aws:kms",
                 AES256,
             )),
             (Some(AES256), None) if bucket_key == Some(true) => Err(wrong(
-                "A bucket key can be used only with Server Side Encryption with AWS KMS managed keys",
+                "A bucket key can be used only with Server Side Encryption with AWS KMS \
+                 managed keys",
                 AES256,
             )),
             (Some(AES256), None) => Ok(Self::Store),
@@ -206,7 +215,8 @@ fn parse_context(text: &str) -> Result<String, S3Error> {
     let wrong = || {
         S3Error::with_message(
             S3ErrorCode::InvalidArgument,
-            "The header x-amz-server-side-encryption-context shall be Base64-encoded UTF-8 string holding JSON which represents a string-string map.",
+            "The header x-amz-server-side-encryption-context shall be Base64-encoded UTF-8 string \
+             holding JSON which represents a string-string map.",
         )
         .field("ArgumentName", CONTEXT)
     };
@@ -316,7 +326,8 @@ mod tests {
         assert!(matches!(parse(&with_customer(&[])), Ok(WriteEncryption::Customer(_))));
         assert!(matches!(
             parse(&[(ENCRYPTION, "aws:kms"), kms_key]),
-            Ok(WriteEncryption::Kms { key: Some(key), context: None, bucket_key: false }) if key == "k"
+            Ok(WriteEncryption::Kms { key: Some(key), context: None, bucket_key: false })
+                if key == "k"
         ));
         assert!(matches!(
             parse(&[(ENCRYPTION, "aws:kms")]),

@@ -26,7 +26,8 @@ use crate::error::{S3Error, S3ErrorCode};
 /// Returns the error for a missing field.
 fn missing_field(name: &'static str) -> S3Error {
     let why = format!(
-        "Bucket POST must contain a field named '{name}'.  If it is specified, please check the order of the fields."
+        "Bucket POST must contain a field named '{name}'.  If it is specified, please check the \
+         order of the fields."
     );
     S3Error::invalid_argument(why, name, "")
 }

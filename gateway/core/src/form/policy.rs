@@ -153,7 +153,8 @@ impl Policy {
         if operator == "content-length-range" {
             let (Some(min), Some(max)) = (number(one), number(other)) else {
                 return Err(invalid(
-                    "Invalid Policy: Invalid content-length-range: its limits must be non-negative numbers.",
+                    "Invalid Policy: Invalid content-length-range: its limits must be non-negative \
+                     numbers.",
                 ));
             };
             self.length = self.length.and(LengthRange { min, max });

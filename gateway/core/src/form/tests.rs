@@ -36,7 +36,8 @@ fn body(fields: &[(&str, &str)], file: &[u8]) -> Vec<u8> {
         );
         body.extend_from_slice(part.as_bytes());
     }
-    let head = "Content-Disposition: form-data; name=\"file\"; filename=\"photo.jpg\"\r\nContent-Type: image/jpeg\r\n\r\n";
+    let head = "Content-Disposition: form-data; name=\"file\"; filename=\"photo.jpg\"\r\n\
+        Content-Type: image/jpeg\r\n\r\n";
     body.extend_from_slice(format!("--{BOUNDARY}\r\n{head}").as_bytes());
     body.extend_from_slice(file);
     body.extend_from_slice(format!("\r\n--{BOUNDARY}--\r\n").as_bytes());
@@ -97,8 +98,11 @@ fn a_form_from_a_library_is_decoded() {
     // This form has a file name for every field, several headers in a part, spaces after a
     // boundary, a preamble and an epilogue.
     let text = format!(
-        "preamble\r\n--{BOUNDARY} \t\r\nContent-Disposition: form-data; name=\"key\"; filename=\"key\"\r\nContent-Type: text/plain\r\n\r\n\
-         \r\nk\r\n\r\n--{BOUNDARY}\r\ncontent-disposition:form-data; filename=f.txt; name=file\r\n\r\n\r\n--{BOUNDARY}--\r\nepilogue"
+        "preamble\r\n--{BOUNDARY} \t\r\n\
+         Content-Disposition: form-data; name=\"key\"; filename=\"key\"\r\n\
+         Content-Type: text/plain\r\n\r\n\r\nk\r\n\r\n--{BOUNDARY}\r\n\
+         content-disposition:form-data; filename=f.txt; name=file\r\n\r\n\r\n--{BOUNDARY}--\r\n\
+         epilogue"
     );
     let (form, file) = decode([text.as_bytes()]).expect("a form");
     assert_eq!((form.get("key"), file.as_slice()), (Some("\r\nk\r\n"), &b""[..]));
@@ -118,7 +122,8 @@ fn the_name_of_the_file_replaces_its_variable() {
         let text = format!(
             "--{BOUNDARY}\r\nContent-Disposition: form-data; name=key\r\n\r\nuser/${{filename}}\r\n\
              --{BOUNDARY}\r\nContent-Disposition: form-data; name=policy\r\n\r\n${{filename}}\r\n\
-             --{BOUNDARY}\r\nContent-Disposition: form-data; name=file; filename={sent}\r\n\r\n\r\n--{BOUNDARY}--"
+             --{BOUNDARY}\r\nContent-Disposition: form-data; name=file; filename={sent}\r\n\r\n\r\n\
+             --{BOUNDARY}--"
         );
         let (form, _) = decode([text.as_bytes()]).expect("a form");
         assert_eq!(form.get("key"), Some(format!("user/{name}").as_str()), "{sent}");
@@ -190,7 +195,8 @@ fn an_invalid_form_is_rejected() {
         ),
         (
             format!(
-                "--{BOUNDARY}\r\n{disposition}a\r\n\r\n1\r\n--{BOUNDARY}\r\n{disposition}A\r\n\r\n2\r\n--{BOUNDARY}"
+                "--{BOUNDARY}\r\n{disposition}a\r\n\r\n1\r\n--{BOUNDARY}\r\n{disposition}A\r\n\r\n\
+                 2\r\n--{BOUNDARY}"
             ),
             S3ErrorCode::InvalidArgument,
         ),
@@ -423,7 +429,16 @@ fn an_invalid_policy_is_rejected() {
     assert!(Policy::parse(&base64_encode(format!("{{{date}, {conditions}}}").as_bytes())).is_ok());
 }
 
-const DOCUMENTED_V4: &str = "eyAiZXhwaXJhdGlvbiI6ICIyMDE1LTEyLTMwVDEyOjAwOjAwLjAwMFoiLA0KICAiY29uZGl0aW9ucyI6IFsNCiAgICB7ImJ1Y2tldCI6ICJzaWd2NGV4YW1wbGVidWNrZXQifSwNCiAgICBbInN0YXJ0cy13aXRoIiwgIiRrZXkiLCAidXNlci91c2VyMS8iXSwNCiAgICB7ImFjbCI6ICJwdWJsaWMtcmVhZCJ9LA0KICAgIHsic3VjY2Vzc19hY3Rpb25fcmVkaXJlY3QiOiAiaHR0cDovL3NpZ3Y0ZXhhbXBsZWJ1Y2tldC5zMy5hbWF6b25hd3MuY29tL3N1Y2Nlc3NmdWxfdXBsb2FkLmh0bWwifSwNCiAgICBbInN0YXJ0cy13aXRoIiwgIiRDb250ZW50LVR5cGUiLCAiaW1hZ2UvIl0sDQogICAgeyJ4LWFtei1tZXRhLXV1aWQiOiAiMTQzNjUxMjM2NTEyNzQifSwNCiAgICB7IngtYW16LXNlcnZlci1zaWRlLWVuY3J5cHRpb24iOiAiQUVTMjU2In0sDQogICAgWyJzdGFydHMtd2l0aCIsICIkeC1hbXotbWV0YS10YWciLCAiIl0sDQoNCiAgICB7IngtYW16LWNyZWRlbnRpYWwiOiAiQUtJQUlPU0ZPRE5ON0VYQU1QTEUvMjAxNTEyMjkvdXMtZWFzdC0xL3MzL2F3czRfcmVxdWVzdCJ9LA0KICAgIHsieC1hbXotYWxnb3JpdGhtIjogIkFXUzQtSE1BQy1TSEEyNTYifSwNCiAgICB7IngtYW16LWRhdGUiOiAiMjAxNTEyMjlUMDAwMDAwWiIgfQ0KICBdDQp9";
+const DOCUMENTED_V4: &str = "eyAiZXhwaXJhdGlvbiI6ICIyMDE1LTEyLTMwVDEyOjAwOjAwLjAwMFoiLA0KICAiY29uZG\
+    l0aW9ucyI6IFsNCiAgICB7ImJ1Y2tldCI6ICJzaWd2NGV4YW1wbGVidWNrZXQifSwNCiAgICBbInN0YXJ0cy13aXRoIiwgI\
+    iRrZXkiLCAidXNlci91c2VyMS8iXSwNCiAgICB7ImFjbCI6ICJwdWJsaWMtcmVhZCJ9LA0KICAgIHsic3VjY2Vzc19hY3Rp\
+    b25fcmVkaXJlY3QiOiAiaHR0cDovL3NpZ3Y0ZXhhbXBsZWJ1Y2tldC5zMy5hbWF6b25hd3MuY29tL3N1Y2Nlc3NmdWxfdXB\
+    sb2FkLmh0bWwifSwNCiAgICBbInN0YXJ0cy13aXRoIiwgIiRDb250ZW50LVR5cGUiLCAiaW1hZ2UvIl0sDQogICAgeyJ4LW\
+    Ftei1tZXRhLXV1aWQiOiAiMTQzNjUxMjM2NTEyNzQifSwNCiAgICB7IngtYW16LXNlcnZlci1zaWRlLWVuY3J5cHRpb24iO\
+    iAiQUVTMjU2In0sDQogICAgWyJzdGFydHMtd2l0aCIsICIkeC1hbXotbWV0YS10YWciLCAiIl0sDQoNCiAgICB7IngtYW16\
+    LWNyZWRlbnRpYWwiOiAiQUtJQUlPU0ZPRE5ON0VYQU1QTEUvMjAxNTEyMjkvdXMtZWFzdC0xL3MzL2F3czRfcmVxdWVzdCJ\
+    9LA0KICAgIHsieC1hbXotYWxnb3JpdGhtIjogIkFXUzQtSE1BQy1TSEEyNTYifSwNCiAgICB7IngtYW16LWRhdGUiOiAiMj\
+    AxNTEyMjlUMDAwMDAwWiIgfQ0KICBdDQp9";
 
 fn documented_v4() -> Vec<(&'static str, &'static str)> {
     vec![
@@ -539,7 +554,12 @@ fn the_documented_form_of_version_4_is_accepted() {
     );
 }
 
-const DOCUMENTED_V2: &str = "eyAiZXhwaXJhdGlvbiI6ICIyMDA3LTEyLTAxVDEyOjAwOjAwLjAwMFoiLAogICJjb25kaXRpb25zIjogWwogICAgeyJidWNrZXQiOiAiam9obnNtaXRoIn0sCiAgICBbInN0YXJ0cy13aXRoIiwgIiRrZXkiLCAidXNlci9lcmljLyJdLAogICAgeyJhY2wiOiAicHVibGljLXJlYWQifSwKICAgIHsic3VjY2Vzc19hY3Rpb25fcmVkaXJlY3QiOiAiaHR0cDovL2pvaG5zbWl0aC5zMy5hbWF6b25hd3MuY29tL3N1Y2Nlc3NmdWxfdXBsb2FkLmh0bWwifSwKICAgIFsic3RhcnRzLXdpdGgiLCAiJENvbnRlbnQtVHlwZSIsICJpbWFnZS8iXSwKICAgIHsieC1hbXotbWV0YS11dWlkIjogIjE0MzY1MTIzNjUxMjc0In0sCiAgICBbInN0YXJ0cy13aXRoIiwgIiR4LWFtei1tZXRhLXRhZyIsICIiXQogIF0KfQo=";
+const DOCUMENTED_V2: &str = "eyAiZXhwaXJhdGlvbiI6ICIyMDA3LTEyLTAxVDEyOjAwOjAwLjAwMFoiLAogICJjb25kaX\
+    Rpb25zIjogWwogICAgeyJidWNrZXQiOiAiam9obnNtaXRoIn0sCiAgICBbInN0YXJ0cy13aXRoIiwgIiRrZXkiLCAidXNlc\
+    i9lcmljLyJdLAogICAgeyJhY2wiOiAicHVibGljLXJlYWQifSwKICAgIHsic3VjY2Vzc19hY3Rpb25fcmVkaXJlY3QiOiAi\
+    aHR0cDovL2pvaG5zbWl0aC5zMy5hbWF6b25hd3MuY29tL3N1Y2Nlc3NmdWxfdXBsb2FkLmh0bWwifSwKICAgIFsic3RhcnR\
+    zLXdpdGgiLCAiJENvbnRlbnQtVHlwZSIsICJpbWFnZS8iXSwKICAgIHsieC1hbXotbWV0YS11dWlkIjogIjE0MzY1MTIzNj\
+    UxMjc0In0sCiAgICBbInN0YXJ0cy13aXRoIiwgIiR4LWFtei1tZXRhLXRhZyIsICIiXQogIF0KfQo=";
 
 #[test]
 fn the_documented_form_of_version_2_is_accepted_if_enabled() {
@@ -600,7 +620,11 @@ proptest! {
         cuts in proptest::collection::vec(1_usize..70, 1..40),
     ) {
         let file = file.concat();
-        prop_assume!(!file.windows(BOUNDARY.len() + 4).any(|window| window == format!("\r\n--{BOUNDARY}").as_bytes()));
+        prop_assume!(
+            !file
+                .windows(BOUNDARY.len() + 4)
+                .any(|window| window == format!("\r\n--{BOUNDARY}").as_bytes())
+        );
         prop_assume!(!key.contains("${filename}"));
         let whole = body(&[("key", &key)], &file);
         let mut rest = whole.as_slice();
@@ -621,7 +645,8 @@ proptest! {
     #[test]
     fn no_bytes_make_the_decoder_panic(
         bytes in proptest::collection::vec(any::<u8>(), 0..100),
-        text in "(------WebKitFormBoundary7MA4YWxkTrZu0gW|\r\n|--|Content-Disposition: form-data; |name=|filename=|file|key|\"|\\\\|;| |:|x){0,30}",
+        text in "(------WebKitFormBoundary7MA4YWxkTrZu0gW|\r\n\
+            |--|Content-Disposition: form-data; |name=|filename=|file|key|\"|\\\\|;| |:|x){0,30}",
         content_type in "multipart/form-data;? ?(boundary=)?[ -~]{0,20}",
     ) {
         for body in [&bytes[..], text.as_bytes()] {
@@ -632,7 +657,10 @@ proptest! {
     }
 
     #[test]
-    fn no_text_makes_the_policy_panic(text in "\\PC{0,60}", json in "[\\[\\]{}\",:$\\\\ a-z0-9]{0,60}") {
+    fn no_text_makes_the_policy_panic(
+        text in "\\PC{0,60}",
+        json in "[\\[\\]{}\",:$\\\\ a-z0-9]{0,60}",
+    ) {
         for text in [&text, &json] {
             let _ = Policy::parse(text);
             let _ = Policy::parse(&base64_encode(text.as_bytes()));

@@ -252,7 +252,8 @@ fn parse_checksum(
                 ));
             }
             None => {
-                let why = "x-amz-sdk-checksum-algorithm specified, but no corresponding x-amz-checksum-* or x-amz-trailer headers were found.";
+                let why = "x-amz-sdk-checksum-algorithm specified, but no corresponding \
+                    x-amz-checksum-* or x-amz-trailer headers were found.";
                 return Err(S3Error::invalid_request(why));
             }
         }
@@ -289,7 +290,8 @@ pub fn parse_checksum_algorithm(text: &str) -> Result<ChecksumAlgorithm, S3Error
 fn unsupported_algorithm() -> S3Error {
     let valid = ChecksumAlgorithm::ALL.map(algorithm_name).join(", ");
     S3Error::invalid_request(format!(
-        "Checksum algorithm provided is unsupported. Please try again with any of the valid types: [{valid}]"
+        "Checksum algorithm provided is unsupported. Please try again with any of the valid types: \
+         [{valid}]"
     ))
 }
 

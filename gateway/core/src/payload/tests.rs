@@ -206,8 +206,9 @@ fn documented_verified() -> Verified {
         (
             "authorization",
             "AWS4-HMAC-SHA256 Credential=AKIAIOSFODNN7EXAMPLE/20130524/us-east-1/s3/aws4_request,\
-             SignedHeaders=content-encoding;content-length;host;x-amz-content-sha256;x-amz-date;x-amz-decoded-content-length;\
-             x-amz-storage-class,Signature=4f232c4386841ef735655705268965c44a0e4690baa4adea153f7db9fa80a0a9",
+             SignedHeaders=content-encoding;content-length;host;x-amz-content-sha256;x-amz-date;\
+             x-amz-decoded-content-length;x-amz-storage-class,Signature=\
+             4f232c4386841ef735655705268965c44a0e4690baa4adea153f7db9fa80a0a9",
         ),
     ];
     let head = head(&headers);
@@ -469,8 +470,12 @@ fn sign_body(verified: &Verified, data: &[u8], trailer: &str) -> Vec<u8> {
     }
     // The SDK's own `sign_trailer` also covers `name:value\n`.
     let signature = SigningKey::derive(SECRET, &Scope::s3("20130524", "us-east-1")).sign(&format!(
-        "AWS4-HMAC-SHA256-TRAILER\n20130524T000000Z\n20130524/us-east-1/s3/aws4_request\n{running}\n{}",
-        hex::encode(aws_lc_rs::digest::digest(&aws_lc_rs::digest::SHA256, format!("{trailer}\n").as_bytes()))
+        "AWS4-HMAC-SHA256-TRAILER\n20130524T000000Z\n20130524/us-east-1/s3/aws4_request\n\
+         {running}\n{}",
+        hex::encode(aws_lc_rs::digest::digest(
+            &aws_lc_rs::digest::SHA256,
+            format!("{trailer}\n").as_bytes()
+        ))
     ));
     body.extend_from_slice(
         format!("{trailer}\r\nx-amz-trailer-signature:{}\r\n\r\n", signature.to_hex()).as_bytes(),
@@ -484,7 +489,8 @@ proptest! {
         body in prop_oneof![
             Just(b"5\r\nhello\r\n0\r\nx-amz-checksum-crc32c:mnG7TA==\r\n\r\n".to_vec()),
             proptest::collection::vec(any::<u8>(), 0..60),
-            "[0-9a-f]{1,3}\r\n[a-z]{0,8}\r\n0\r\n(x-amz-checksum-crc32c:[A-Za-z=]{0,8}\r\n)?\r\n".prop_map(String::into_bytes),
+            "[0-9a-f]{1,3}\r\n[a-z]{0,8}\r\n0\r\n(x-amz-checksum-crc32c:[A-Za-z=]{0,8}\r\n\
+             )?\r\n".prop_map(String::into_bytes),
         ],
         step in 1_usize..20,
     ) {

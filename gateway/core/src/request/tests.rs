@@ -180,15 +180,29 @@ fn a_header_with_a_single_value_may_not_be_repeated() {
 proptest! {
     #[test]
     fn every_key_is_parsed_from_its_encoded_path(key in "[^\0]{1,60}") {
-        let path = format!("/bucket/{}", crate::encoding::percent_encode(key.as_bytes(), crate::encoding::Slash::Kept));
-        let target = RequestTarget::parse(&path, "", AddressStyle::Path, None).expect("a valid key");
+        let path = format!(
+            "/bucket/{}",
+            crate::encoding::percent_encode(key.as_bytes(), crate::encoding::Slash::Kept)
+        );
+        let target =
+            RequestTarget::parse(&path, "", AddressStyle::Path, None).expect("a valid key");
         prop_assert_eq!(target.key.as_ref().map(ObjectKey::as_str), Some(key.as_str()));
-        let hosted = RequestTarget::parse(&path["/bucket".len()..], "", AddressStyle::VirtualHost, Some("bucket")).expect("a valid key");
+        let hosted = RequestTarget::parse(
+            &path["/bucket".len()..],
+            "",
+            AddressStyle::VirtualHost,
+            Some("bucket"),
+        )
+        .expect("a valid key");
         prop_assert_eq!(hosted.key, target.key);
     }
 
     #[test]
-    fn no_target_makes_the_parser_panic(path in "[/a-z%0-9+.]{0,30}", query in "[&=a-z%0-9+]{0,30}", host in "\\PC{0,20}") {
+    fn no_target_makes_the_parser_panic(
+        path in "[/a-z%0-9+.]{0,30}",
+        query in "[&=a-z%0-9+]{0,30}",
+        host in "\\PC{0,20}",
+    ) {
         let _ = RequestTarget::parse(&path, &query, AddressStyle::Path, None);
         let _ = RequestTarget::parse(&path, &query, AddressStyle::VirtualHost, Some(&host));
         let _ = address::Addressing::default();
@@ -299,7 +313,8 @@ fn adopted(mut head: RequestHead) -> Result<Vec<(String, String)>, S3ErrorCode> 
 
 #[test]
 fn a_presigned_url_has_headers_in_its_query() {
-    let parameters = "Content-Type=text%2Fplain&x-amz-acl=private&If-None-Match=*&X-Amz-Checksum-Mode=ENABLED&prefix=p&x-id=PutObject";
+    let parameters = "Content-Type=text%2Fplain&x-amz-acl=private&If-None-Match=*&\
+        X-Amz-Checksum-Mode=ENABLED&prefix=p&x-id=PutObject";
     let expected = [
         ("content-type", "text/plain"),
         ("if-none-match", "*"),

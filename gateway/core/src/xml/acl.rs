@@ -174,7 +174,8 @@ mod tests {
 
     #[test]
     fn an_acl_may_be_empty() {
-        let empty = "<AccessControlPolicy><Owner><ID>a</ID></Owner><AccessControlList/></AccessControlPolicy>";
+        let empty = "<AccessControlPolicy><Owner><ID>a</ID></Owner><AccessControlList/>\
+            </AccessControlPolicy>";
         let parsed = AccessControlPolicy::parse(empty.as_bytes()).expect("well formed");
         assert_eq!(parsed.acl, AclRequest::Grants(Vec::new()));
     }
@@ -183,7 +184,8 @@ mod tests {
     fn invalid_documents_are_rejected() {
         let grant = |inner: &str| {
             format!(
-                "<AccessControlPolicy><AccessControlList><Grant>{inner}</Grant></AccessControlList></AccessControlPolicy>"
+                "<AccessControlPolicy><AccessControlList><Grant>{inner}</Grant></AccessControlList>\
+                 </AccessControlPolicy>"
             )
         };
         let read = "<Permission>READ</Permission>";

@@ -411,7 +411,8 @@ mod tests {
     }
 
     const ATTRIBUTES: &str = "<LastModified>1970-01-01T00:00:00.000Z</LastModified>\
-        <ETag>&quot;00000000000000000000000000000000&quot;</ETag><Size>3</Size><StorageClass>STANDARD</StorageClass>";
+        <ETag>&quot;00000000000000000000000000000000&quot;</ETag><Size>3</Size>\
+        <StorageClass>STANDARD</StorageClass>";
 
     #[test]
     fn the_first_version_has_a_next_marker_only_with_a_delimiter() {
@@ -430,8 +431,9 @@ mod tests {
             assert_eq!(
                 body(&result.to_xml()),
                 format!(
-                    "<Name>b</Name><Prefix></Prefix><Marker></Marker>{next}<MaxKeys>1000</MaxKeys>{delimiter}\
-                     <IsTruncated>true</IsTruncated><Contents><Key>k</Key>{ATTRIBUTES}</Contents></ListBucketResult>"
+                    "<Name>b</Name><Prefix></Prefix><Marker>\
+                     </Marker>{next}<MaxKeys>1000</MaxKeys>{delimiter}<IsTruncated>true</\
+                     IsTruncated><Contents><Key>k</Key>{ATTRIBUTES}</Contents></ListBucketResult>"
                 )
             );
         }
@@ -466,10 +468,12 @@ mod tests {
         assert_eq!(
             body(&result.to_xml()),
             format!(
-                "<Name>b</Name><Prefix></Prefix><StartAfter>a%20b</StartAfter><ContinuationToken></ContinuationToken>\
-                 <KeyCount>2</KeyCount><MaxKeys>1000</MaxKeys><Delimiter>/</Delimiter><EncodingType>url</EncodingType>\
-                 <IsTruncated>false</IsTruncated><Contents><Key>k%2B%201</Key>{ATTRIBUTES}</Contents>\
-                 <CommonPrefixes><Prefix>p%201/</Prefix></CommonPrefixes></ListBucketResult>"
+                "<Name>b</Name><Prefix></Prefix><StartAfter>a%20b</StartAfter><ContinuationToken>\
+                 </ContinuationToken><KeyCount>2</KeyCount><MaxKeys>1000</MaxKeys>\
+                 <Delimiter>/</Delimiter><EncodingType>url</EncodingType>\
+                 <IsTruncated>false</IsTruncated><Contents>\
+                 <Key>k%2B%201</Key>{ATTRIBUTES}</Contents><CommonPrefixes><Prefix>p%201/</Prefix>\
+                 </CommonPrefixes></ListBucketResult>"
             )
         );
     }
@@ -487,7 +491,8 @@ mod tests {
         let result =
             ListObjectVersionsResult { bucket: "b", request: &request, listed, last: None };
         let expected = format!(
-            "<Version><Key>k</Key><VersionId>null</VersionId><IsLatest>true</IsLatest>{ATTRIBUTES}</Version></ListVersionsResult>"
+            "<Version><Key>k</Key><VersionId>null</VersionId>\
+             <IsLatest>true</IsLatest>{ATTRIBUTES}</Version></ListVersionsResult>"
         );
         assert!(body(&result.to_xml()).ends_with(&expected), "{}", result.to_xml());
     }

@@ -203,7 +203,8 @@ mod tests {
         for (document, text) in [
             ("<R><K> a&amp;b&#x1;c&#13; </K></R>", " a&b\u{1}c\r "),
             (
-                "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<R xmlns=\"http://s3\">\n <K>x</K>\n</R>\n",
+                "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<R xmlns=\"http://s3\">\n <K>x</K>\n\
+                 </R>\n",
                 "x",
             ),
             ("<s3:R xmlns:s3=\"http://s3\"><s3:K><![CDATA[<&>]]></s3:K></s3:R>", "<&>"),
@@ -268,7 +269,10 @@ mod tests {
         }
 
         #[test]
-        fn no_bytes_make_the_reader_panic(bytes in proptest::collection::vec(any::<u8>(), 0..60), text in "[<>/RK&;#x!\\[ ]{0,40}") {
+        fn no_bytes_make_the_reader_panic(
+            bytes in proptest::collection::vec(any::<u8>(), 0..60),
+            text in "[<>/RK&;#x!\\[ ]{0,40}",
+        ) {
             let _ = leaf(&bytes);
             let _ = leaf(text.as_bytes());
             let _ = leaf(format!("<R>{text}</R>").as_bytes());

@@ -268,9 +268,11 @@ mod tests {
 
     #[test]
     fn completing_an_upload_accepts_etags_with_and_without_quotes() {
-        let body = "<CompleteMultipartUpload>\n<Part><PartNumber>1</PartNumber><ETag>&quot;d41d8cd98f00b204e9800998ecf8427e&quot;</ETag></Part>\
-                    <Part><ETag>d41d8cd98f00b204e9800998ecf8427e</ETag><PartNumber>2</PartNumber><ChecksumCRC32>AAAAAA==</ChecksumCRC32></Part>\
-                    </CompleteMultipartUpload>";
+        let body = "<CompleteMultipartUpload>\n\
+            <Part><PartNumber>1</PartNumber>\
+            <ETag>&quot;d41d8cd98f00b204e9800998ecf8427e&quot;</ETag></Part><Part>\
+            <ETag>d41d8cd98f00b204e9800998ecf8427e</ETag><PartNumber>2</PartNumber>\
+            <ChecksumCRC32>AAAAAA==</ChecksumCRC32></Part></CompleteMultipartUpload>";
         let parts = CompleteMultipartUpload::parse(body.as_bytes()).expect("well formed").parts;
         assert_eq!(parts[0].etag, parts[1].etag);
         assert_eq!(
@@ -288,19 +290,23 @@ mod tests {
         for (body, expected) in [
             ("<CompleteMultipartUpload/>", S3ErrorCode::MalformedXML),
             (
-                "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber></Part></CompleteMultipartUpload>",
+                "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber></Part>\
+                 </CompleteMultipartUpload>",
                 S3ErrorCode::MalformedXML,
             ),
             (
-                "<CompleteMultipartUpload><Part><PartNumber>0</PartNumber><ETag>x</ETag></Part></CompleteMultipartUpload>",
+                "<CompleteMultipartUpload><Part><PartNumber>0</PartNumber><ETag>x</ETag></Part>\
+                 </CompleteMultipartUpload>",
                 S3ErrorCode::InvalidArgument,
             ),
             (
-                "<CompleteMultipartUpload><Part><PartNumber>1.5</PartNumber><ETag>x</ETag></Part></CompleteMultipartUpload>",
+                "<CompleteMultipartUpload><Part><PartNumber>1.5</PartNumber><ETag>x</ETag></Part>\
+                 </CompleteMultipartUpload>",
                 S3ErrorCode::MalformedXML,
             ),
             (
-                "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>x</ETag><ChecksumSHA1>bad</ChecksumSHA1></Part></CompleteMultipartUpload>",
+                "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>x</ETag>\
+                 <ChecksumSHA1>bad</ChecksumSHA1></Part></CompleteMultipartUpload>",
                 S3ErrorCode::BadDigest,
             ),
         ] {
@@ -322,7 +328,8 @@ mod tests {
             CreateBucketConfiguration::parse(b"").expect("absent").location_constraint,
             None
         );
-        let body = b"<CreateBucketConfiguration xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"><LocationConstraint>eu-west-1</LocationConstraint></CreateBucketConfiguration>";
+        let body = b"<CreateBucketConfiguration xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">\
+            <LocationConstraint>eu-west-1</LocationConstraint></CreateBucketConfiguration>";
         assert_eq!(
             CreateBucketConfiguration::parse(body).expect("named").location_constraint.as_deref(),
             Some("eu-west-1")

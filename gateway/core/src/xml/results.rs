@@ -182,7 +182,8 @@ mod tests {
                 error: S3ErrorCode::AccessDenied.into(),
             }],
         };
-        let error = "<Error><Key>c</Key><Code>AccessDenied</Code><Message>Access Denied</Message></Error></DeleteResult>";
+        let error = "<Error><Key>c</Key><Code>AccessDenied</Code><Message>Access Denied</Message>\
+            </Error></DeleteResult>";
         assert_eq!(body(&result.to_xml(true)), error);
         let deleted = "<Deleted><Key>a&amp;b</Key><VersionId>null</VersionId></Deleted>";
         assert_eq!(body(&result.to_xml(false)), format!("{deleted}{error}"));
@@ -219,8 +220,9 @@ mod tests {
         assert_eq!(
             body(&result.to_xml()),
             "<Location>http://h/b/k</Location><Bucket>b</Bucket><Key>k</Key>\
-             <ETag>&quot;00000000000000000000000000000000-2&quot;</ETag><ChecksumCRC32>AAAAAA==-2</ChecksumCRC32>\
-             <ChecksumType>COMPOSITE</ChecksumType></CompleteMultipartUploadResult>"
+             <ETag>&quot;00000000000000000000000000000000-2&quot;</ETag>\
+             <ChecksumCRC32>AAAAAA==-2</ChecksumCRC32><ChecksumType>COMPOSITE</ChecksumType>\
+             </CompleteMultipartUploadResult>"
         );
     }
 }

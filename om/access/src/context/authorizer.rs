@@ -70,7 +70,7 @@ impl<'s> Authorizer<'s> {
         &self.authz
     }
 
-    /// Returns the values of the condition keys. For `listed`, see [`RequestFacts::context`].
+    /// Returns the values of the condition keys. For `listed`, see [`RequestProperties::context`].
     fn context_of<'c>(
         &self,
         object: Option<&'c KeyRow>,
@@ -79,8 +79,8 @@ impl<'s> Authorizer<'s> {
     where
         's: 'c,
     {
-        let AuthzContext { identity, facts, bucket, .. } = self.authz;
-        facts.context(identity, self.caller, Some(bucket), object, listed).within(&self.budget)
+        let AuthzContext { identity, properties, bucket, .. } = self.authz;
+        properties.context(identity, self.caller, Some(bucket), object, listed).within(&self.budget)
     }
 
     pub fn allow(&self, action: Permission, target: Target<'_>) -> Result<(), Denied> {

@@ -102,7 +102,7 @@ fn a_grant_to_write_lets_others_create_objects_and_replace_only_their_own() {
         .object("adas", "ada", None)
         .object("bobs", "bob", None);
     let limit = |photos: &Photos, id: &str, action| {
-        photos.ask(id, &RequestFacts::default(), |authz| {
+        photos.ask(id, &RequestProperties::default(), |authz| {
             authz.allow_replacing(action, &key("cat")).expect("everybody may write")
         })
     };
@@ -160,7 +160,7 @@ fn existing_acls_have_no_effect_after_acls_are_disabled() {
     photos.ownership(ObjectOwnership::BucketOwnerEnforced);
     assert!(!photos.may("bob", ListBucket) && !photos.may_with("bob", GetObject, "cat"));
     let row = photos.object_row("cat");
-    let shown = photos.ask("ada", &RequestFacts::default(), |authz| {
+    let shown = photos.ask("ada", &RequestProperties::default(), |authz| {
         (authz.acl_of(&row), authz.rules.acl(authz.bucket))
     });
     assert_eq!(shown, ((UserId("ada".into()), Acl::private("ada")), Acl::private("ada")));

@@ -24,8 +24,8 @@ fn conditions_are_evaluated_once_for_all_keys_of_a_request() {
     // One evaluation takes a third of a request's budget. A thousand evaluations would take
     // seconds.
     let headers = agent(1000);
-    let facts = RequestFacts { headers: &headers, ..RequestFacts::default() };
-    let allowed = photos.ask("nobody", &facts, |authz| {
+    let properties = RequestProperties { headers: &headers, ..RequestProperties::default() };
+    let allowed = photos.ask("nobody", &properties, |authz| {
         let caller = authz.identity.principal();
         let authorizer = Authorizer::new(*authz, &caller).with_objects(1000);
         (0..1000)
@@ -41,20 +41,21 @@ fn a_request_whose_policies_take_too_long_is_denied_even_if_an_acl_allows_it() {
     photos.object("cat", "ada", Some(CannedAcl::PublicRead)).policy(&compared(GetObject, 600));
     let explained = |length: usize| {
         let headers = agent(length);
-        let facts = RequestFacts { headers: &headers, ..RequestFacts::default() };
+        let properties = RequestProperties { headers: &headers, ..RequestProperties::default() };
         let row = photos.object_row("cat");
-        let why = photos.ask("nobody", &facts, |authz| {
+        let why = photos.ask("nobody", &properties, |authz| {
             authz.explain(GetObject, Target::Object(&key("cat"), &row))
         });
-        (photos.may_knowing("nobody", GetObject, "cat", &facts), why)
+        (photos.may_knowing("nobody", GetObject, "cat", &properties), why)
     };
     assert!(explained(100).0);
     let (is_allowed, why) = explained(14_000);
     assert!(!is_allowed && why.contains("take too long to evaluate"), "{why}");
     let headers = agent(14_000);
-    let facts = RequestFacts { headers: &headers, ..RequestFacts::default() };
+    let properties = RequestProperties { headers: &headers, ..RequestProperties::default() };
     assert!(
-        photos.ask("ada", &facts, |authz| authz.allow(PutBucketPolicy, Target::Bucket).is_ok()),
+        photos
+            .ask("ada", &properties, |authz| authz.allow(PutBucketPolicy, Target::Bucket).is_ok()),
         "the owner can replace it"
     );
 }

@@ -30,13 +30,16 @@ fn identity(om: &Namespace, key: &AccessKeyId) -> Result<Identity, Denied> {
 fn an_access_key_is_valid_until_it_is_disabled_or_deleted() {
     let (mut om, key) = with_carol();
     let carol = identity(&om, &key).expect("good");
-    assert!(
-        matches!(&carol, Identity::Member(member) if member.user_name() == Some("carol") && member.account.id.0 == "ada")
-    );
+    assert!(matches!(
+        &carol,
+        Identity::Member(member)
+                if member.user_name() == Some("carol") && member.account.id.0 == "ada"
+    ));
     om.iam("ada", "UpdateUser", &[("UserName", "carol"), ("NewUserName", "Dora")]);
-    assert!(
-        matches!(identity(&om, &key), Ok(Identity::Member(member)) if member.user_name() == Some("Dora"))
-    );
+    assert!(matches!(
+        identity(&om, &key),
+        Ok(Identity::Member(member)) if member.user_name() == Some("Dora")
+    ));
     let of_dora = [("UserName", "dora"), ("AccessKeyId", &*key.0)];
     let set_status = |om: &mut Namespace, status| {
         om.iam("ada", "UpdateAccessKey", &[of_dora[0], of_dora[1], ("Status", status)]);
@@ -53,18 +56,21 @@ fn an_access_key_is_valid_until_it_is_disabled_or_deleted() {
 fn a_denied_administrative_action_can_be_explained() {
     let (mut om, key) = with_carol();
     let path = BucketPath::in_s3v(BucketName::parse("photos").expect("legal"));
-    let told = |om: &Namespace| {
-        let (carol, facts) = (identity(om, &key).expect("good"), RequestFacts::default());
+    let explanation = |om: &Namespace| {
+        let (carol, properties) = (identity(om, &key).expect("good"), RequestProperties::default());
         let create = AdminAction::CreateBucket(&path);
-        assert_eq!(administer(&carol, create, None, &facts), Err(Denied::AccessDenied));
+        assert_eq!(administer(&carol, create, None, &properties), Err(Denied::AccessDenied));
         assert_eq!(
-            authorize_iam(&carol, "iam:GetUser", USER, &[], &facts),
+            authorize_iam(&carol, "iam:GetUser", USER, &[], &properties),
             Err(Denied::AccessDenied)
         );
-        [explain(&carol, create, &facts), explain_iam(&carol, "iam:GetUser", USER, &[], &facts)]
+        [
+            explain(&carol, create, &properties),
+            explain_iam(&carol, "iam:GetUser", USER, &[], &properties),
+        ]
     };
     assert_eq!(
-        told(&om),
+        explanation(&om),
         [
             "s3:CreateBucket: no identity policy allows it",
             "iam:GetUser on arn:aws:iam::1:user/x: no identity policy allows it"
@@ -77,15 +83,15 @@ fn a_denied_administrative_action_can_be_explained() {
     };
     put_policy(&mut om, closed);
     assert!(
-        told(&om)
+        explanation(&om)
             .iter()
             .all(|why| why.contains(": explicitly denied by statement 1 (Closed) of the ")),
         "{:?}",
-        told(&om)
+        explanation(&om)
     );
     put_policy(&mut om, &closed.replace("Deny", "Allow"));
     let carol = identity(&om, &key).expect("good");
-    let why = explain(&carol, AdminAction::ListUsers, &RequestFacts::default());
+    let why = explain(&carol, AdminAction::ListUsers, &RequestProperties::default());
     assert!(why.starts_with("trioxide:ListUsers: policies allow it, but"), "{why}");
 }
 
@@ -94,7 +100,7 @@ fn policies_of_a_user_and_its_groups_apply_within_its_boundary() {
     let (mut om, key) = with_carol();
     let may = |om: &Namespace| {
         let carol = identity(om, &key).expect("good");
-        authorize_iam(&carol, "iam:GetUser", USER, &[], &RequestFacts::default()).is_ok()
+        authorize_iam(&carol, "iam:GetUser", USER, &[], &RequestProperties::default()).is_ok()
     };
     assert!(!may(&om));
     om.iam("ada", "CreateGroup", &[("GroupName", "Staff")]);

@@ -19,7 +19,7 @@ fn log_of_films(owner: &str, prefix: &str) -> Identity {
     let logging =
         LoggingConfiguration { target, prefix: prefix.into(), key_format: LogKeyFormat::Simple };
     Identity::LogDelivery(vec![
-        LogSource::of(&om.tables, &films, &logging, Some(photos_id())).expect("memory"),
+        LogSource::for_bucket(&om.tables, &films, &logging, Some(photos_id())).expect("memory"),
     ])
 }
 
@@ -38,7 +38,7 @@ const TAKE_LOGS: &str = r#"{"Effect":"Allow","Principal":{"Service":"logging.s3.
 fn a_log_is_delivered_if_the_target_allows_the_service() {
     let mut photos = Photos::new();
     let takes = |photos: &Photos, log: &Identity| {
-        photos.authz(log, &RequestFacts::default(), |authz| authz.accepts_logs())
+        photos.authz(log, &RequestProperties::default(), |authz| authz.accepts_logs())
     };
     let log = log_of_films("bob", "log/");
     assert!(!takes(&photos, &log), "without a rule, not even the owner's own log is accepted");
@@ -74,7 +74,7 @@ fn a_log_is_delivered_if_the_target_allows_the_service() {
 fn a_statement_without_a_specific_source_only_allows_logs_of_the_owner() {
     let mut photos = Photos::new();
     let takes = |photos: &Photos, log: &Identity| {
-        photos.authz(log, &RequestFacts::default(), |authz| authz.accepts_logs())
+        photos.authz(log, &RequestProperties::default(), |authz| authz.accepts_logs())
     };
     let (open, _) = TAKE_LOGS.split_once(",\"Condition\"").expect("the statement has a condition");
     let policies = [
@@ -98,7 +98,7 @@ fn a_statement_without_a_specific_source_only_allows_logs_of_the_owner() {
 fn a_policy_names_the_account_of_a_log_by_its_number_or_its_canonical_id() {
     let mut photos = Photos::new();
     let takes = |photos: &Photos, log: &Identity| {
-        photos.authz(log, &RequestFacts::default(), |authz| authz.accepts_logs())
+        photos.authz(log, &RequestProperties::default(), |authz| authz.accepts_logs())
     };
     let log = log_of_films("bob", "log/");
     let Identity::LogDelivery(sources) = &log else { panic!("{log:?}") };
@@ -118,7 +118,7 @@ fn a_policy_names_the_account_of_a_log_by_its_number_or_its_canonical_id() {
 fn a_target_that_another_account_recreated_gets_no_logs() {
     let mut photos = Photos::new();
     let takes = |photos: &Photos, log: &Identity| {
-        photos.authz(log, &RequestFacts::default(), |authz| authz.accepts_logs())
+        photos.authz(log, &RequestProperties::default(), |authz| authz.accepts_logs())
     };
     photos.policy(TAKE_LOGS);
     photos.bucket_acl(CannedAcl::LogDeliveryWrite);
@@ -143,7 +143,7 @@ fn a_log_object_of_several_buckets_is_accepted_only_if_each_log_is() {
     };
     let may = |photos: &Photos, owners: &[&str]| {
         let key = key("log/x");
-        photos.authz(&logs(owners), &RequestFacts::default(), |authz| {
+        photos.authz(&logs(owners), &RequestProperties::default(), |authz| {
             authz.allow(PutObject, Target::Key(&key)).is_ok()
         })
     };
@@ -159,7 +159,7 @@ fn the_log_delivery_service_can_only_write_log_objects() {
     let log = log_of_films("bob", "log/");
     let may = |photos: &Photos, action, name: &str| {
         let key = key(name);
-        photos.authz(&log, &RequestFacts::default(), |authz| {
+        photos.authz(&log, &RequestProperties::default(), |authz| {
             authz.allow(action, Target::Key(&key)).is_ok()
         })
     };
@@ -168,7 +168,7 @@ fn the_log_delivery_service_can_only_write_log_objects() {
     assert!(
         !may(&photos, GetObject, "log/2026-11-05") && !may(&photos, DeleteObject, "log/2026-11-05")
     );
-    let target = photos.authz(&log, &RequestFacts::default(), |authz| {
+    let target = photos.authz(&log, &RequestProperties::default(), |authz| {
         authz.allow(ListBucket, Target::Bucket).is_ok()
     });
     assert!(!target);
@@ -182,8 +182,9 @@ fn the_log_delivery_service_can_only_write_log_objects() {
     assert!(
         may(&photos, PutObject, "log/2026-11-05") && !may(&photos, PutObject, "log/2027-01-01")
     );
-    let written = photos
-        .authz(&log, &RequestFacts::default(), |authz| authz.new_object_access(&photos.om.tables));
+    let written = photos.authz(&log, &RequestProperties::default(), |authz| {
+        authz.new_object_access(&photos.om.tables)
+    });
     assert_eq!(
         written.expect("access is allowed").owner,
         UserId("ada".into()),
@@ -196,7 +197,7 @@ fn needs_acl_is_true_only_if_nothing_else_allows_the_action() {
     let mut photos = Photos::new();
     photos.bucket_acl(CannedAcl::PublicRead);
     let needs = |photos: &Photos, id: &str| {
-        photos.authz(&who(id), &RequestFacts::default(), |authz| {
+        photos.authz(&who(id), &RequestProperties::default(), |authz| {
             authz.needs_acl(ListBucket, Target::Bucket)
         })
     };

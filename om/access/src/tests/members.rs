@@ -76,9 +76,9 @@ fn a_user_who_writes_an_object_with_an_acl_needs_permission_to_set_it() {
     let mut photos = Photos::new();
     let (public, private) = (canned(CannedAcl::PublicRead), canned(CannedAcl::Private));
     let [plain, public, private] = [None, Some(&public), Some(&private)]
-        .map(|acl| RequestFacts { acl, ..RequestFacts::default() });
-    let may = |photos: &Photos, who: &Identity, facts: &RequestFacts<'_>| {
-        photos.authz(who, facts, |authz| authz.allow_write(&key("new")).map(|_| ()))
+        .map(|acl| RequestProperties { acl, ..RequestProperties::default() });
+    let may = |photos: &Photos, who: &Identity, properties: &RequestProperties<'_>| {
+        photos.authz(who, properties, |authz| authz.allow_write(&key("new")).map(|_| ()))
     };
     let (put, both) = (allow(r#""s3:PutObject""#), allow(r#""s3:PutObject","s3:PutObjectAcl""#));
     let no_acl = deny(r#""s3:PutObjectAcl""#);
@@ -113,7 +113,7 @@ fn an_acl_that_allows_a_write_allows_its_tags_unless_a_policy_denies_them() {
     let mut photos = Photos::new();
     photos.bucket_acl(CannedAcl::PublicReadWrite);
     let tags = [("a".to_owned(), "b".to_owned())];
-    let tagged = RequestFacts { tags: &tags, ..RequestFacts::default() };
+    let tagged = RequestProperties { tags: &tags, ..RequestProperties::default() };
     let may = |photos: &Photos, who: &Identity| {
         photos.authz(who, &tagged, |authz| authz.allow_write(&key("new")).map(|_| ()))
     };
@@ -129,7 +129,7 @@ fn an_acl_that_allows_a_write_allows_its_tags_unless_a_policy_denies_them() {
 fn a_user_who_is_denied_to_read_a_key_does_not_learn_that_it_is_absent() {
     let mut photos = Photos::new();
     let knows = |photos: &Photos, who: &Identity| {
-        photos.authz(who, &RequestFacts::default(), |authz| {
+        photos.authz(who, &RequestProperties::default(), |authz| {
             authz.may_see_missing_key(GetObject, &key("gone"))
         })
     };
@@ -159,7 +159,7 @@ const NOTHING: &str = r#"{"Effect":"Allow","Action":"s3:ListAllMyBuckets","Resou
 fn users_need_policies_to_use_the_native_rights_of_their_account() {
     let mut photos = Photos::new();
     let may = |photos: &Photos, who: &Identity| {
-        photos.authz(who, &RequestFacts::default(), |authz| {
+        photos.authz(who, &RequestProperties::default(), |authz| {
             authz.has_native_right(PutObjectAcl, Target::Key(&key("dir/")))
         })
     };
@@ -209,7 +209,7 @@ fn users_need_policies_to_use_the_volume_rights_of_their_account() {
             VolumeAclAction::Put,
             owner.as_ref(),
             &acl,
-            &RequestFacts::default(),
+            &RequestProperties::default(),
         );
         assert_eq!(may.is_ok(), is_let, "{given:?} {owner:?} {own} {session:?}");
     }
@@ -220,8 +220,9 @@ fn settings_of_a_new_bucket_require_the_permission_to_set_them() {
     let mut photos = Photos::new();
     let path = BucketPath::new(VolumeName::s3v(), BucketName::parse("films").expect("legal"));
     let create = allow(r#""s3:CreateBucket","s3:PutBucketAcl""#);
-    let may =
-        |who: &Identity, action| administer(who, action, None, &RequestFacts::default()).is_ok();
+    let may = |who: &Identity, action| {
+        administer(who, action, None, &RequestProperties::default()).is_ok()
+    };
     let set = AdminAction::BeginBucket(PutBucketAcl, &path);
     let carol = photos.carol("ada", &create, None);
     assert!(
@@ -243,11 +244,17 @@ fn a_delegation_token_cannot_change_anything_that_outlasts_it() {
     let id = member.account.id.clone();
     let may = |member: &Member| {
         let who = Identity::Member(Box::new(member.clone()));
-        let block = |action| administer(&who, action, Some(&id), &RequestFacts::default()).is_ok();
+        let block =
+            |action| administer(&who, action, Some(&id), &RequestProperties::default()).is_ok();
         let acl = entry(carol_of("ada"), Right::ALL);
-        let volume =
-            authorize_volume_acl(&who, VolumeAclAction::Put, None, &acl, &RequestFacts::default())
-                .is_ok();
+        let volume = authorize_volume_acl(
+            &who,
+            VolumeAclAction::Put,
+            None,
+            &acl,
+            &RequestProperties::default(),
+        )
+        .is_ok();
         [block(AdminAction::GetAccountBlock), block(AdminAction::PutAccountBlock), volume]
     };
     assert_eq!(may(&member), [true; 3]);
@@ -264,7 +271,7 @@ fn the_mfa_condition_key_is_false_for_sessions_and_absent_for_long_term_keys() {
         allow(r#""s3:*""#)
     );
     let lists = |photos: &Photos, who: &Identity| {
-        photos.authz(who, &RequestFacts::default(), |authz| {
+        photos.authz(who, &RequestProperties::default(), |authz| {
             authz.allow(ListBucket, Target::Bucket).is_ok()
         })
     };

@@ -114,16 +114,16 @@ impl Photos {
     fn ask<T>(
         &self,
         id: &str,
-        facts: &RequestFacts<'_>,
+        properties: &RequestProperties<'_>,
         question: impl FnOnce(&AuthzContext<'_>) -> T,
     ) -> T {
-        self.authz(&who(id), facts, question)
+        self.authz(&who(id), properties, question)
     }
 
     fn authz<T>(
         &self,
         identity: &Identity,
-        facts: &RequestFacts<'_>,
+        properties: &RequestProperties<'_>,
         question: impl FnOnce(&AuthzContext<'_>) -> T,
     ) -> T {
         let bucket = self.row();
@@ -131,25 +131,33 @@ impl Photos {
         let owner =
             namespace::user(&self.om.tables, &bucket.owner).expect("memory").expect("there is one");
         let account_block = owner.block.unwrap_or_default();
-        question(&AuthzContext { identity, facts, bucket: &bucket, rules: &rules, account_block })
+        question(&AuthzContext {
+            identity,
+            properties,
+            bucket: &bucket,
+            rules: &rules,
+            account_block,
+        })
     }
 
     fn is_public(&self) -> bool {
-        self.ask("ada", &RequestFacts::default(), |authz| authz.is_public())
+        self.ask("ada", &RequestProperties::default(), |authz| authz.is_public())
     }
 
     fn may(&self, id: &str, action: Permission) -> bool {
-        self.ask(id, &RequestFacts::default(), |authz| authz.allow(action, Target::Bucket).is_ok())
+        self.ask(id, &RequestProperties::default(), |authz| {
+            authz.allow(action, Target::Bucket).is_ok()
+        })
     }
 
     fn may_at(&self, id: &str, action: Permission, name: &str) -> bool {
-        self.ask(id, &RequestFacts::default(), |authz| {
+        self.ask(id, &RequestProperties::default(), |authz| {
             authz.allow(action, Target::Key(&key(name))).is_ok()
         })
     }
 
     fn may_with(&self, id: &str, action: Permission, name: &str) -> bool {
-        self.may_knowing(id, action, name, &RequestFacts::default())
+        self.may_knowing(id, action, name, &RequestProperties::default())
     }
 
     fn may_knowing(
@@ -157,10 +165,12 @@ impl Photos {
         id: &str,
         action: Permission,
         name: &str,
-        facts: &RequestFacts<'_>,
+        properties: &RequestProperties<'_>,
     ) -> bool {
         let row = self.object_row(name);
-        self.ask(id, facts, |authz| authz.allow(action, Target::Object(&key(name), &row)).is_ok())
+        self.ask(id, properties, |authz| {
+            authz.allow(action, Target::Object(&key(name), &row)).is_ok()
+        })
     }
 
     fn object_row(&self, name: &str) -> KeyRow {
@@ -168,8 +178,8 @@ impl Photos {
     }
 
     fn new_access(&self, id: &str, acl: Option<&AclRequest>) -> Result<NewObjectAccess, Denied> {
-        let facts = RequestFacts { acl, ..RequestFacts::default() };
-        self.ask(id, &facts, |authz| {
+        let properties = RequestProperties { acl, ..RequestProperties::default() };
+        self.ask(id, &properties, |authz| {
             outcome(authz.new_object_access(&self.om.tables)).expect("memory")
         })
     }
@@ -198,11 +208,11 @@ fn only_its_owner_and_administrators_have_access_to_a_new_bucket() {
         );
     }
     let system = Identity::System;
-    let (bucket, facts, rules) =
-        (photos.row(), RequestFacts::default(), BucketAccessRules::default());
+    let (bucket, properties, rules) =
+        (photos.row(), RequestProperties::default(), BucketAccessRules::default());
     let authz = AuthzContext {
         identity: &system,
-        facts: &facts,
+        properties: &properties,
         bucket: &bucket,
         rules: &rules,
         account_block: PublicAccessBlock::default(),
@@ -237,7 +247,7 @@ fn a_policy_can_allow_everybody_and_deny_even_the_owner() {
 }
 
 #[test]
-fn conditions_use_the_facts_of_the_request() {
+fn conditions_use_the_properties_of_the_request() {
     let mut photos = Photos::new();
     photos.object("cat", "ada", None);
     let tags = vec![("security".to_owned(), "public".to_owned())];
@@ -266,7 +276,7 @@ fn conditions_use_the_facts_of_the_request() {
     .map(|(name, value)| (name.to_owned(), value.to_owned()));
     let query = [("versionId".to_owned(), "null".to_owned())];
     let request_tags = [("team".to_owned(), "x".to_owned())];
-    let facts = RequestFacts {
+    let properties = RequestProperties {
         now: Timestamp(86_400_001),
         source: Some(IpAddr::from([203, 0, 113, 7])),
         is_secure: true,
@@ -278,7 +288,7 @@ fn conditions_use_the_facts_of_the_request() {
         headers: &headers,
         query: &query,
         tags: &request_tags,
-        ..RequestFacts::default()
+        ..RequestProperties::default()
     };
     for condition in [
         r#"{"StringEquals":{"s3:ExistingObjectTag/security":"public"}}"#,
@@ -303,11 +313,11 @@ fn conditions_use_the_facts_of_the_request() {
         r#"{"Null":{"aws:username":"true","s3:prefix":"true","aws:TokenIssueTime":"true"}}"#,
     ] {
         photos.policy(&allow(condition));
-        assert!(photos.may_knowing("bob", GetObject, "cat", &facts), "{condition}");
+        assert!(photos.may_knowing("bob", GetObject, "cat", &properties), "{condition}");
     }
     photos.policy(&allow(r#"{"StringEquals":{"aws:PrincipalType":"Anonymous"}}"#));
-    assert!(photos.may_knowing("nobody", GetObject, "cat", &facts));
-    assert!(!photos.may_knowing("bob", GetObject, "cat", &facts));
+    assert!(photos.may_knowing("nobody", GetObject, "cat", &properties));
+    assert!(!photos.may_knowing("bob", GetObject, "cat", &properties));
 }
 
 #[test]
@@ -319,15 +329,15 @@ fn headers_cannot_change_the_identity_of_the_requester() {
     let headers =
         [("aws:userid", "ada"), ("userid", "ada"), ("aws:principalarn", "arn:aws:iam::ada:root")]
             .map(|(name, value)| (name.to_owned(), value.to_owned()));
-    let facts = RequestFacts { headers: &headers, ..RequestFacts::default() };
-    assert!(!photos.may_knowing("bob", GetObject, "cat", &facts));
+    let properties = RequestProperties { headers: &headers, ..RequestProperties::default() };
+    assert!(!photos.may_knowing("bob", GetObject, "cat", &properties));
 }
 
 #[test]
 fn only_requesters_who_may_list_a_key_learn_that_it_is_absent() {
     let mut photos = Photos::new();
     let knows = |photos: &Photos, id: &str, name: &str| {
-        photos.ask(id, &RequestFacts::default(), |authz| {
+        photos.ask(id, &RequestProperties::default(), |authz| {
             authz.may_see_missing_key(GetObject, &key(name))
         })
     };
@@ -370,7 +380,7 @@ fn a_public_access_block_rejects_new_public_acls() {
     photos.block(PublicAccessBlock { block_public_acls: true, ..PublicAccessBlock::default() });
     for acl in [CannedAcl::PublicRead, CannedAcl::PublicReadWrite, CannedAcl::AuthenticatedRead] {
         assert_eq!(photos.new_access("ada", Some(&canned(acl))), Err(Denied::AccessDenied));
-        let set = photos.ask("ada", &RequestFacts::default(), |authz| {
+        let set = photos.ask("ada", &RequestProperties::default(), |authz| {
             outcome(authz.new_acl(&photos.om.tables, &canned(acl), &UserId("ada".into())))
                 .expect("memory")
         });
@@ -433,30 +443,30 @@ fn tags_and_locks_of_a_write_require_their_own_permissions() {
     let mut photos = Photos::new();
     let put = r#"{"Effect":"Allow","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::photos/*"}"#;
     photos.policy(put);
-    let may = |photos: &Photos, facts: &RequestFacts<'_>| {
-        photos.ask("bob", facts, |authz| authz.allow_write(&key("new"))).is_ok()
+    let may = |photos: &Photos, properties: &RequestProperties<'_>| {
+        photos.ask("bob", properties, |authz| authz.allow_write(&key("new"))).is_ok()
     };
     let (tags, acl) = ([("a".to_owned(), "b".to_owned())], canned(CannedAcl::PublicRead));
     let header = |name: &str| [(name.to_owned(), "x".to_owned())];
     let (mode, hold) = (header("x-amz-object-lock-mode"), header("x-amz-object-lock-legal-hold"));
-    let plain = RequestFacts::default();
-    let tagged = RequestFacts { tags: &tags, ..RequestFacts::default() };
+    let plain = RequestProperties::default();
+    let tagged = RequestProperties { tags: &tags, ..RequestProperties::default() };
     let locked = [
-        RequestFacts { headers: &mode, ..RequestFacts::default() },
-        RequestFacts { headers: &hold, ..RequestFacts::default() },
+        RequestProperties { headers: &mode, ..RequestProperties::default() },
+        RequestProperties { headers: &hold, ..RequestProperties::default() },
     ];
-    let granting = RequestFacts { acl: Some(&acl), ..RequestFacts::default() };
+    let granting = RequestProperties { acl: Some(&acl), ..RequestProperties::default() };
     assert!(
         may(&photos, &plain)
             && !may(&photos, &tagged)
-            && !locked.iter().any(|facts| may(&photos, facts))
+            && !locked.iter().any(|properties| may(&photos, properties))
     );
     assert!(may(&photos, &granting), "permission to write includes the object's ACL");
     photos.policy(&format!(
         r#"{put},{{"Effect":"Allow","Principal":"*","Action":["s3:PutObjectTagging","s3:PutObjectRetention","s3:PutObjectLegalHold"],"Resource":"*"}},
         {{"Effect":"Deny","Principal":"*","Action":"s3:PutObjectAcl","Resource":"*"}}"#
     ));
-    assert!(may(&photos, &tagged) && locked.iter().all(|facts| may(&photos, facts)));
+    assert!(may(&photos, &tagged) && locked.iter().all(|properties| may(&photos, properties)));
     assert!(!may(&photos, &granting), "unless a policy denies this");
 }
 
@@ -466,7 +476,7 @@ fn the_initiator_of_an_upload_may_list_its_parts_and_abort_it() {
     let upload = photos.om.create_upload(photos.bucket, "big");
     let upload = UploadRow { initiator: UserId("bob".into()), ..upload };
     let may = |photos: &Photos, id: &str, action| {
-        photos.ask(id, &RequestFacts::default(), |authz| {
+        photos.ask(id, &RequestProperties::default(), |authz| {
             authz.allow(action, Target::Upload(&key("big"), &upload)).is_ok()
         })
     };
@@ -574,7 +584,7 @@ fn the_public_access_block_of_an_account_applies_to_all_its_buckets() {
         }))
         .expect("Ada's");
     assert!(!photos.may_at("bob", GetObject, "cat") && photos.may_at("ada", GetObject, "cat"));
-    let both = photos.ask("ada", &RequestFacts::default(), |authz| authz.block());
+    let both = photos.ask("ada", &RequestProperties::default(), |authz| authz.block());
     assert!(both.ignore_public_acls && both.restrict_public_buckets && !both.block_public_acls);
 }
 
@@ -582,8 +592,8 @@ fn the_public_access_block_of_an_account_applies_to_all_its_buckets() {
 fn a_requester_may_name_the_expected_owner() {
     let photos = Photos::new();
     let expects = |expected_owner| {
-        let facts = RequestFacts { expected_owner, ..RequestFacts::default() };
-        photos.ask("bob", &facts, |authz| authz.is_expected())
+        let properties = RequestProperties { expected_owner, ..RequestProperties::default() };
+        photos.ask("bob", &properties, |authz| authz.is_expected())
     };
     assert!(expects(None) && expects(Some("ada")) && !expects(Some("bob")) && !expects(Some("")));
 }
@@ -592,15 +602,15 @@ fn a_requester_may_name_the_expected_owner() {
 fn decisions_about_a_bucket_can_be_explained() {
     let mut photos = Photos::new();
     photos.policy(r#"{"Sid":"Closed","Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"*"}"#);
-    let told = photos.ask("bob", &RequestFacts::default(), |authz| {
+    let explanation = photos.ask("bob", &RequestProperties::default(), |authz| {
         let cat = ObjectKey::parse("cat").expect("legal");
         (authz.explain(GetObject, Target::Key(&cat)), authz.explain(PutObject, Target::Key(&cat)))
     });
     assert_eq!(
-        told.0,
+        explanation.0,
         "s3:GetObject: explicitly denied by statement 1 (Closed) of the resource policy photos"
     );
-    assert_eq!(told.1, "s3:PutObject: no resource policy allows it");
+    assert_eq!(explanation.1, "s3:PutObject: no resource policy allows it");
 }
 
 #[test]
@@ -609,23 +619,28 @@ fn users_manage_their_own_secrets_but_cannot_list_users() {
     let name = BucketPath::in_s3v(BucketName::parse("photos").expect("legal"));
     let (own, other) = (UserId("ada".into()), UserId("bob".into()));
     assert_eq!(
-        administer(&ada, AdminAction::RevokeSecret, Some(&own), &RequestFacts::default()),
+        administer(&ada, AdminAction::RevokeSecret, Some(&own), &RequestProperties::default()),
         Ok(())
     );
     assert_eq!(
-        administer(&ada, AdminAction::RevokeSecret, Some(&other), &RequestFacts::default()),
+        administer(&ada, AdminAction::RevokeSecret, Some(&other), &RequestProperties::default()),
         Err(Denied::AccessDenied)
     );
     for action in [AdminAction::ListUsers, AdminAction::PlaceBucket(&name), AdminAction::Administer]
     {
         assert_eq!(
-            administer(&ada, action, None, &RequestFacts::default()),
+            administer(&ada, action, None, &RequestProperties::default()),
             Err(Denied::AccessDenied)
         );
-        assert_eq!(administer(&who("root"), action, None, &RequestFacts::default()), Ok(()));
+        assert_eq!(administer(&who("root"), action, None, &RequestProperties::default()), Ok(()));
     }
     assert_eq!(
-        administer(&Identity::Anonymous, AdminAction::ListBuckets, None, &RequestFacts::default()),
+        administer(
+            &Identity::Anonymous,
+            AdminAction::ListBuckets,
+            None,
+            &RequestProperties::default()
+        ),
         Ok(())
     );
     assert_eq!(
@@ -633,7 +648,7 @@ fn users_manage_their_own_secrets_but_cannot_list_users() {
             &Identity::Anonymous,
             AdminAction::CreateBucket(&name),
             None,
-            &RequestFacts::default()
+            &RequestProperties::default()
         ),
         Err(Denied::AccessDenied)
     );
@@ -642,13 +657,17 @@ fn users_manage_their_own_secrets_but_cannot_list_users() {
 #[test]
 fn decisions_about_administration_can_be_explained() {
     let path = BucketPath::in_s3v(BucketName::parse("photos").expect("legal"));
-    let told = |id: &str, action| explain(&who(id), action, &RequestFacts::default());
+    let explanation = |id: &str, action| explain(&who(id), action, &RequestProperties::default());
     assert_eq!(
-        told("ada", AdminAction::ListUsers),
+        explanation("ada", AdminAction::ListUsers),
         "trioxide:ListUsers: it requires a cluster administrator"
     );
     assert_eq!(
-        explain(&Identity::Anonymous, AdminAction::CreateBucket(&path), &RequestFacts::default()),
+        explain(
+            &Identity::Anonymous,
+            AdminAction::CreateBucket(&path),
+            &RequestProperties::default()
+        ),
         "s3:CreateBucket: it requires a signed request"
     );
 }

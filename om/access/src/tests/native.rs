@@ -28,8 +28,10 @@ impl Photos {
 
     fn may_list(&self, id: &str, prefix: &str) -> bool {
         let query = [("prefix".to_owned(), prefix.to_owned())];
-        let facts = RequestFacts { query: &query, ..RequestFacts::default() };
-        self.ask(id, &facts, |authz| authz.allow(Permission::ListBucket, Target::Bucket).is_ok())
+        let properties = RequestProperties { query: &query, ..RequestProperties::default() };
+        self.ask(id, &properties, |authz| {
+            authz.allow(Permission::ListBucket, Target::Bucket).is_ok()
+        })
     }
 }
 
@@ -167,9 +169,9 @@ fn the_native_acl_of_an_object_applies_only_to_it() {
             && !may(Permission::PutObjectTagging, "cat")
     );
     let row = stage.object_row("cat");
-    let (name, facts) = (key("cat"), RequestFacts::default());
+    let (name, properties) = (key("cat"), RequestProperties::default());
     let deletes = |target| {
-        stage.ask("bob", &facts, |authz| authz.allow(Permission::DeleteObject, target).is_ok())
+        stage.ask("bob", &properties, |authz| authz.allow(Permission::DeleteObject, target).is_ok())
     };
     assert!(!deletes(Target::Key(&name)) && deletes(Target::Replaced(&name, &row)));
 }
@@ -181,8 +183,14 @@ fn the_acl_of_a_volume_gives_rights_only_to_its_grantees_and_owner() {
     };
     let may = |action, owner: Option<&str>, acl: &NativeAcl| {
         let owner = owner.map(|id| UserId(id.into()));
-        authorize_volume_acl(&who("bob"), action, owner.as_ref(), acl, &RequestFacts::default())
-            .is_ok()
+        authorize_volume_acl(
+            &who("bob"),
+            action,
+            owner.as_ref(),
+            acl,
+            &RequestProperties::default(),
+        )
+        .is_ok()
     };
     let (get, put) = (VolumeAclAction::Get, VolumeAclAction::Put);
     let may_set = acl(account("bob"), Right::WRITE_ACL);

@@ -10,8 +10,9 @@ fn other_accounts_must_agree_to_pay_and_anonymous_requesters_cannot() {
     let mut photos = Photos::new();
     photos.policy(ALLOW_ALL);
     let comes = |photos: &Photos, id: &str, pays| {
-        photos
-            .ask(id, &RequestFacts { pays, ..RequestFacts::default() }, |authz| authz.is_paid_for())
+        photos.ask(id, &RequestProperties { pays, ..RequestProperties::default() }, |authz| {
+            authz.is_paid_for()
+        })
     };
     assert!(["bob", "nobody", "ada"].iter().all(|id| comes(&photos, id, false)));
     photos.set(RequestPayment { payer: Payer::Requester });
@@ -24,7 +25,9 @@ fn other_accounts_must_agree_to_pay_and_anonymous_requesters_cannot() {
             "{id}"
         );
     }
-    assert!(photos.authz(&Identity::System, &RequestFacts::default(), |authz| authz.is_paid_for()));
+    assert!(
+        photos.authz(&Identity::System, &RequestProperties::default(), |authz| authz.is_paid_for())
+    );
     photos.set(RequestPayment { payer: Payer::BucketOwner });
     assert!(comes(&photos, "bob", false) && comes(&photos, "nobody", false));
 }

@@ -21,7 +21,7 @@ fn log_from(volume_name: &str) -> Identity {
     let logging = bucket_config::LoggingConfiguration { target, prefix: "log/".into(), key_format };
     let target_id = Some(Photos::new().bucket);
     Identity::LogDelivery(vec![
-        LogSource::of(&om.tables, &films, &logging, target_id).expect("memory"),
+        LogSource::for_bucket(&om.tables, &films, &logging, target_id).expect("memory"),
     ])
 }
 
@@ -35,7 +35,7 @@ fn a_log_source_without_a_volume_means_the_default_volume() {
     };
     let (in_s3v, of_red) = (log_from("s3v"), log_from("red"));
     let takes = |photos: &Photos, log: &Identity| {
-        photos.authz(log, &RequestFacts::default(), |authz| authz.accepts_logs())
+        photos.authz(log, &RequestProperties::default(), |authz| authz.accepts_logs())
     };
     for (arn, wanted) in [
         ("arn:aws:s3:::films", [true, false]),
@@ -62,8 +62,9 @@ fn a_log_is_not_delivered_to_a_bucket_with_the_same_name_in_another_volume() {
         r#"{"Effect":"Allow","Principal":{"Service":"logging.s3.amazonaws.com"},"Action":"s3:PutObject",
         "Resource":"arn:aws:s3:::photos/log/*","Condition":{"ArnLike":{"aws:SourceArn":"arn:aws:s3::red:films"}}}"#,
     );
-    let takes =
-        |log: &Identity| photos.authz(log, &RequestFacts::default(), |authz| authz.accepts_logs());
+    let takes = |log: &Identity| {
+        photos.authz(log, &RequestProperties::default(), |authz| authz.accepts_logs())
+    };
     assert!(takes(&Identity::LogDelivery(sources)));
     assert!(!takes(&log));
 }

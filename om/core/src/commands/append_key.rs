@@ -21,7 +21,7 @@ use crate::rows::{
     SessionEncryption, SessionRow, Versioning,
 };
 use crate::sizes;
-use crate::versions::assert_newer;
+use crate::versions::check_newer;
 
 /// Appends the session's blocks to an object as a new part. If versioning is enabled, the longer
 /// object is a new version that shares the blocks of the previous one.
@@ -88,8 +88,8 @@ impl AppendKey {
         log: LogIndex,
         tables: &mut dyn WriteTables,
     ) -> ApplyResult<KeyCommitted, AppendKeyRejected> {
-        let end = SessionEnd { session: self.session, log, now: self.now };
-        end_session(tables, &end, AppendKeyRejected::NoSuchSession, |tables, session, freed| {
+        let end = SessionEnd::new(self.session, &self.blocks, log, self.now);
+        end_session(tables, end, AppendKeyRejected::NoSuchSession, |tables, session, freed| {
             self.append(log, tables, session, freed)
         })
     }
@@ -204,7 +204,7 @@ fn put(
     (sequence, now): (Sequence, Timestamp),
     freed: &mut FreedBlocks,
 ) -> Result<KeyCommitted, StorageFault> {
-    assert_newer(Some(current.head.sequence), sequence);
+    check_newer(Some(current.head.sequence), sequence)?;
     row.head.sequence = sequence;
     row.head.modified = now.max(row.head.modified);
     if bucket.versioning != Versioning::Enabled && row.head.version.is_null() {

@@ -93,8 +93,8 @@ impl CommitKey {
         log: LogIndex,
         tables: &mut dyn WriteTables,
     ) -> ApplyResult<KeyCommitted, CommitKeyRejected> {
-        let end = SessionEnd { session: self.session, log, now: self.now };
-        end_session(tables, &end, CommitKeyRejected::NoSuchSession, |tables, session, freed| {
+        let end = SessionEnd::new(self.session, &self.blocks, log, self.now);
+        end_session(tables, end, CommitKeyRejected::NoSuchSession, |tables, session, freed| {
             self.link(log, tables, session, freed)
         })
     }

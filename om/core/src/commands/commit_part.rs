@@ -72,8 +72,8 @@ impl CommitPart {
         log: LogIndex,
         tables: &mut dyn WriteTables,
     ) -> ApplyResult<PartCommitted, CommitPartRejected> {
-        let end = SessionEnd { session: self.session, log, now: self.now };
-        end_session(tables, &end, CommitPartRejected::NoSuchSession, |tables, session, freed| {
+        let end = SessionEnd::new(self.session, &self.blocks, log, self.now);
+        end_session(tables, end, CommitPartRejected::NoSuchSession, |tables, session, freed| {
             self.link(tables, session, freed)
         })
     }
@@ -135,7 +135,8 @@ fn salt_and_size(
         // The session was opened for another upload or for an object. Its bytes are encrypted with
         // another key, or not at all.
         (None, Some(_))
-        | (Some(_), None | Some(SessionEncryption::Object(_) | SessionEncryption::Append { .. })) => {
+        | (Some(_), None)
+        | (Some(_), Some(SessionEncryption::Object(_) | SessionEncryption::Append { .. })) => {
             Err(CommitPartRejected::NoSuchSession)
         }
     }

@@ -145,7 +145,9 @@ impl CreateBucket {
         }
         // The bucket id is the index of this log entry. If another bucket had the same id, the new
         // bucket would expose that bucket's objects.
-        assert!(namespace::bucket(tables, row.id)?.is_none(), "{} is in use", row.id);
+        if namespace::bucket(tables, row.id)?.is_some() {
+            return Err(rows::malformed(BUCKETS, &format!("{} is in use", row.id)).into());
+        }
         rows::put(tables, BUCKETS, &bucket_key(row.id), &row);
         rows::put(tables, BUCKET_NAMES, &name_key(&row.volume, &row.name), &row.id);
         rows::put(

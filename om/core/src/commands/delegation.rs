@@ -38,7 +38,8 @@ pub(super) fn issue(
     )?;
     if known.len() == MAX_DELEGATION_TOKENS {
         let rule = format!(
-            "the account has reached the limit of {MAX_DELEGATION_TOKENS} delegation tokens: cancel some, or wait until some expire"
+            "the account has reached the limit of {MAX_DELEGATION_TOKENS} delegation tokens: \
+             cancel some, or wait until some expire"
         );
         return Err(IamError::new(IamErrorCode::LimitExceeded, rule).into());
     }
@@ -53,7 +54,8 @@ pub(super) fn issue(
         }
         if own >= MAX_PER_USER {
             let rule = format!(
-                "the user has reached the limit of {MAX_PER_USER} delegation tokens: cancel some, or wait until some expire"
+                "the user has reached the limit of {MAX_PER_USER} delegation tokens: cancel some, \
+                 or wait until some expire"
             );
             return Err(IamError::new(IamErrorCode::LimitExceeded, rule).into());
         }

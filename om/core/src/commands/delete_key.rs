@@ -137,7 +137,8 @@ fn delete_version(
     if let Err(which) = check(deletion, &there) {
         return Err(DeleteKeyRejected::PreconditionFailed(Some(which)).into());
     }
-    if matches!(&there, VersionHead::Object(head) if head.lock.is_some_and(|lock| lock.holds(entry.certain, deletion.bypass)))
+    if let VersionHead::Object(head) = &there
+        && head.lock.is_some_and(|lock| lock.holds(entry.certain, deletion.bypass))
     {
         return Err(DeleteKeyRejected::Locked.into());
     }

@@ -167,10 +167,15 @@ macro_rules! commands {
 
         impl Command {
             /// Runs the command on tables that track the usage of buckets.
-            pub(crate) fn run(self, log: LogIndex, tables: &mut dyn WriteTables) -> Result<Vec<u8>, StorageFault> {
+            pub(crate) fn run(
+                self,
+                log: LogIndex,
+                tables: &mut dyn WriteTables,
+            ) -> Result<Vec<u8>, StorageFault> {
                 match self {
                     $(Self::$name(command) => {
-                        let answer: Result<$reply, $rejected> = outcome(command.apply(log, tables))?;
+                        let answer: Result<$reply, $rejected> =
+                            outcome(command.apply(log, tables))?;
                         Ok(tables::encode(&answer))
                     })*
                 }

@@ -53,8 +53,8 @@ impl MoveBytes {
         log: LogIndex,
         tables: &mut dyn WriteTables,
     ) -> ApplyResult<(), MoveBytesRejected> {
-        let end = SessionEnd { session: self.session, log, now: self.now };
-        end_session(tables, &end, MoveBytesRejected::NoSuchSession, |tables, session, freed| {
+        let end = SessionEnd::new(self.session, &self.blocks, log, self.now);
+        end_session(tables, end, MoveBytesRejected::NoSuchSession, |tables, session, freed| {
             self.swap(log, tables, session, freed)
         })
     }

@@ -65,9 +65,23 @@ pub struct CopySource {
 
 /// The session being ended, and the log entry that ends it.
 pub(super) struct SessionEnd {
-    pub(super) session: Session,
-    pub(super) log: LogIndex,
-    pub(super) now: Timestamp,
+    session: Session,
+    /// Blocks that the command links unless it is rejected.
+    used: Vec<BlockId>,
+    log: LogIndex,
+    now: Timestamp,
+}
+
+impl SessionEnd {
+    pub(super) fn new(
+        session: Session,
+        blocks: &[CommittedBlock],
+        log: LogIndex,
+        now: Timestamp,
+    ) -> Self {
+        let used = blocks.iter().filter(|named| named.length > 0).map(|named| named.block);
+        Self { session, used: used.collect(), log, now }
+    }
 }
 
 /// Ends a session. `link` adds its blocks to an object.
@@ -77,7 +91,7 @@ pub(super) struct SessionEnd {
 /// exist.
 pub(super) fn end_session<T, R: Rejection>(
     tables: &mut dyn WriteTables,
-    end: &SessionEnd,
+    end: SessionEnd,
     missing: R,
     link: impl FnOnce(&mut dyn WriteTables, &SessionRow, &mut FreedBlocks) -> ApplyResult<T, R>,
 ) -> ApplyResult<T, R> {
@@ -89,6 +103,8 @@ pub(super) fn end_session<T, R: Rejection>(
         // object that still exists, or be freed a second time below.
         assert!(freed.is_empty(), "a rejected command has freed blocks");
         freed.free_allocated(session.blocks);
+    } else {
+        freed.assert_accounted_for(session.blocks, end.used);
     }
     freed.write(tables, end.log, end.now)?;
     Ok(linked?)
@@ -122,7 +138,6 @@ pub(super) struct Sorted {
 /// the commit names a block twice, or a block that does not belong to the session.
 pub(super) fn sort_blocks(session: &SessionRow, named: &[CommittedBlock]) -> Option<Sorted> {
     let mut left: BTreeSet<BlockId> = session.blocks.iter().copied().collect();
-    let handed_out = left.len();
     let mut pieces = Vec::with_capacity(named.len());
     let mut stored: u64 = 0;
     for CommittedBlock { block, length } in named.iter().copied().filter(|named| named.length > 0) {
@@ -132,12 +147,6 @@ pub(super) fn sort_blocks(session: &SessionRow, named: &[CommittedBlock]) -> Opt
         stored = stored.checked_add(length)?;
         pieces.push(Piece { block, offset: 0, length });
     }
-    // The loop above removes the block of each piece from `left`.
-    assert_eq!(
-        pieces.len() + left.len(),
-        handed_out,
-        "each block of a session must be either linked or freed"
-    );
     Some(Sorted { pieces, unused: left.into_iter().collect(), stored })
 }
 

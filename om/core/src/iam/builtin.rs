@@ -10,23 +10,38 @@ pub(super) struct Builtin {
 pub(super) const BUILTIN: &[Builtin] = &[
     Builtin {
         name: "AdministratorAccess",
-        text: r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"*","Resource":"*"}]}"#,
+        text: concat!(
+            r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","#,
+            r#""Action":"*","Resource":"*"}]}"#
+        ),
     },
     Builtin {
         name: "AmazonS3FullAccess",
-        text: r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"s3:*","Resource":"*"}]}"#,
+        text: concat!(
+            r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","#,
+            r#""Action":"s3:*","Resource":"*"}]}"#
+        ),
     },
     Builtin {
         name: "AmazonS3ReadOnlyAccess",
-        text: r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:Get*","s3:List*"],"Resource":"*"}]}"#,
+        text: concat!(
+            r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","#,
+            r#""Action":["s3:Get*","s3:List*"],"Resource":"*"}]}"#
+        ),
     },
     Builtin {
         name: "IAMFullAccess",
-        text: r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"iam:*","Resource":"*"}]}"#,
+        text: concat!(
+            r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","#,
+            r#""Action":"iam:*","Resource":"*"}]}"#
+        ),
     },
     Builtin {
         name: "IAMReadOnlyAccess",
-        text: r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["iam:Get*","iam:List*","iam:Simulate*"],"Resource":"*"}]}"#,
+        text: concat!(
+            r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","#,
+            r#""Action":["iam:Get*","iam:List*","iam:Simulate*"],"Resource":"*"}]}"#
+        ),
     },
 ];
 

@@ -476,9 +476,9 @@ mod tests {
             let mut wanted = staff();
             wanted.groups[0].permissions.policies.push(name.into());
             let Plan { planned, pending } = planned(&om, &wanted).expect("a plan");
-            let told: Vec<String> =
+            let messages: Vec<String> =
                 pending.iter().map(|one| format!("{}: {}", one.what, one.why.message)).collect();
-            assert_eq!(told, [format!("group \"staff\": there is no policy {name:?}")]);
+            assert_eq!(messages, [format!("group \"staff\": there is no policy {name:?}")]);
             assert!(planned.iter().all(|planned| !planned.what.starts_with("group")));
             assert!(planned.iter().any(|planned| planned.what == "user \"carol\""));
         }

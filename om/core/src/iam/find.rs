@@ -44,12 +44,19 @@ pub fn account_named(tables: &dyn ReadTables, name: &str) -> Result<UserId, Stor
 macro_rules! by_name {
     ($($(#[$doc:meta])* $function:ident $each:ident $row:ident $table:ident $word:literal;)*) => {$(
         $(#[$doc])*
-        pub fn $function(tables: &dyn ReadTables, account: &UserId, name: &str) -> Result<Option<$row>, StorageFault> {
+        pub fn $function(
+            tables: &dyn ReadTables,
+            account: &UserId,
+            name: &str,
+        ) -> Result<Option<$row>, StorageFault> {
             rows::get(tables, $table, &named(account, name))
         }
 
         /// Returns all rows of this kind in an account, sorted by name.
-        pub(super) fn $each(tables: &dyn ReadTables, account: &UserId) -> Result<Vec<$row>, StorageFault> {
+        pub(super) fn $each(
+            tables: &dyn ReadTables,
+            account: &UserId,
+        ) -> Result<Vec<$row>, StorageFault> {
             all_of(tables, account, $table)
         }
 

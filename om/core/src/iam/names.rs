@@ -46,7 +46,8 @@ pub(super) fn check_tags(tags: &[(String, String)], max: usize) -> Result<(), Ia
         {
             return Err(invalid(
                 "Tags",
-                "must have keys of 1 to 128 and values of at most 256 characters: letters, digits, spaces or _.:/=+-@",
+                "must have keys of 1 to 128 and values of at most 256 characters: letters, digits, \
+                 spaces or _.:/=+-@",
             ));
         }
         if tags[..number].iter().any(|(earlier, _)| earlier.eq_ignore_ascii_case(key)) {

@@ -43,7 +43,7 @@ impl Account {
         let call = read(action, Query(&pairs), caller, &mut new_id)?;
         let change = match call.work {
             Work::View(view) => {
-                return view.answer(self.tables(), &self.row()).map_err(|trouble| match trouble {
+                return view.answer(self.tables(), &self.row()).map_err(|failure| match failure {
                     ApplyError::Rejected(error) => error,
                     ApplyError::Fault(fault) => panic!("{fault}"),
                 });

@@ -128,6 +128,7 @@ pub fn check_row(
         }
         DELETED => {
             let row: ReclaimRow = decode(value, table.name)?;
+            expect(found, !row.blocks.is_empty(), || "a row of freed blocks is empty".to_owned());
             let different = row.blocks.iter().collect::<BTreeSet<_>>().len();
             expect(found, different == row.blocks.len(), || {
                 "a block was freed twice by one entry".to_owned()

@@ -12,7 +12,7 @@ mod tests;
 
 use bucket_config::LifecycleConfiguration;
 use bucket_config::lifecycle::{
-    Current, Day, LifecycleAction, Noncurrent, NoncurrentVersion, ObjectFacts, ScanScope,
+    Current, Day, LifecycleAction, LifecycleObject, Noncurrent, NoncurrentVersion, ScanScope,
     StaleUpload,
 };
 use tables::{ReadTables, StorageFault, Table, Visit};
@@ -200,8 +200,10 @@ impl BucketScan<'_> {
             }
             step.rows += 1;
             let (head, tags) = self.head_and_tags(value)?;
-            let current =
-                Current::Object { facts: facts(key, &head, &tags), modified: head.modified };
+            let current = Current::Object {
+                properties: properties(key, &head, &tags),
+                modified: head.modified,
+            };
             match self.rules.action_for_current(current, self.now, self.day) {
                 LifecycleAction::Expire if !self.is_kept(tables, key, &head)? => {
                     step.versions.push(self.end(
@@ -343,7 +345,7 @@ impl BucketScan<'_> {
             VersionHead::Object(head) => {
                 stack.newer = newer.saturating_add(1);
                 (
-                    NoncurrentVersion::Object(facts(&stack.key, head, &tags)),
+                    NoncurrentVersion::Object(properties(&stack.key, head, &tags)),
                     head.noncurrent,
                     is_locked(head, self.now),
                 )
@@ -429,8 +431,12 @@ fn is_locked(head: &KeyHead, now: Timestamp) -> bool {
 }
 
 /// Returns the object properties that lifecycle rules check.
-pub fn facts<'a>(key: &'a str, head: &'a KeyHead, tags: &'a [(String, String)]) -> ObjectFacts<'a> {
-    ObjectFacts {
+pub fn properties<'a>(
+    key: &'a str,
+    head: &'a KeyHead,
+    tags: &'a [(String, String)],
+) -> LifecycleObject<'a> {
+    LifecycleObject {
         key,
         size: head.size,
         tags,

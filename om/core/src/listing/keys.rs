@@ -252,8 +252,9 @@ mod tests {
         let page =
             list_keys(&om.tables, bucket, "", None, &ListStart::Beginning, 100).expect("memory");
         assert_eq!(shown(&page), ["a", "c"]);
-        assert!(
-            matches!(&page.entries[0], ListEntry::Key(name, head) if *name == key("a") && head.size == 10)
-        );
+        assert!(matches!(
+            &page.entries[0],
+            ListEntry::Key(name, head) if *name == key("a") && head.size == 10
+        ));
     }
 }

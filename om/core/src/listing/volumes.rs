@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn the_buckets_of_a_volume_are_listed_whoever_owns_them() {
+    fn the_buckets_of_a_volume_are_listed_regardless_of_their_owner() {
         let mut om = Namespace::with_users(["ada", "bob"]);
         let (owner, quota, now) = (UserId("ada".into()), Quota::default(), om.now());
         om.apply(CreateVolume { volume: volume("red"), owner, quota, now }).expect("free");

@@ -312,7 +312,7 @@ pub(crate) fn rewrite(
         .ok_or_else(|| malformed(KEYS, "an existing object has no parent directory"))?;
     // The command has already read this row. If it were missing, the write would create an object
     // that does not count towards the quota and may refer to freed blocks.
-    assert!(tables.get(KEYS, &at)?.is_some(), "{} does not exist", row.head.object);
+    debug_assert!(tables.get(KEYS, &at)?.is_some(), "{} does not exist", row.head.object);
     rows::put(tables, KEYS, &at, row);
     Ok(())
 }
@@ -340,7 +340,9 @@ pub(crate) fn remove(
     take(tables, bucket, key)?;
     if is_directory(bucket, key) && is_filled(tables, bucket, row.head.object)? {
         // The root has no row, so it cannot be deleted.
-        assert!(row.head.object != ROOT, "{key} has the id of the root directory");
+        if row.head.object == ROOT {
+            return Err(malformed(KEYS, &format!("{key} has the id of the root directory")));
+        }
         tables.put(DELETED_DIRECTORIES, &contents_of(bucket, row.head.object), Vec::new());
     }
     Ok(())

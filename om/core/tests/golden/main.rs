@@ -567,7 +567,9 @@ fn commands_in_logs_decode() {
 
 #[test]
 fn a_copy_with_a_removed_field_decodes() {
-    let earlier = "CopyKey 82181b818e840763612f62f683818250abababababababababababababababab02f6010763612f62820080f682008009f61b00000001400000001b0000018bcfe56801f6f6f682820080f5";
+    let earlier = "CopyKey \
+        82181b818e840763612f62f683818250abababababababababababababababab02f6010763612f62820080f6820\
+        08009f61b00000001400000001b0000018bcfe56801f6f6f682820080f5";
     let now = COMMANDS.lines().nth(42).expect("the same copy");
     assert_eq!(decode(earlier), decode(now));
 }

@@ -165,12 +165,21 @@ pub(crate) fn op() -> impl Strategy<Value = Op> {
         3 => bucket.clone().prop_map(Op::CreateBucket),
         2 => bucket.clone().prop_map(Op::DeleteBucket),
         1 => Just(Op::PurgeOne),
-        8 => (bucket.clone(), 0..4u64, seal()).prop_map(|(bucket, blocks, seal)| Op::Open { bucket, blocks, seal }),
+        8 => (bucket.clone(), 0..4u64, seal())
+            .prop_map(|(bucket, blocks, seal)| Op::Open { bucket, blocks, seal }),
         2 => (slot.clone(), 1..3u64).prop_map(|(session, blocks)| Op::Extend { session, blocks }),
         1 => slot.clone().prop_map(|session| Op::Close { session }),
         1 => Just(Op::ExpireAll),
         8 => (slot.clone(), key.clone(), 0..3usize, any::<bool>(), condition())
-            .prop_map(|(session, key, skip, reverse, condition)| Op::Commit { session, key, skip, reverse, condition }),
+            .prop_map(
+                |(session, key, skip, reverse, condition)| Op::Commit {
+                    session,
+                    key,
+                    skip,
+                    reverse,
+                    condition,
+                }
+            ),
         1 => (slot.clone(), slot.clone(), key.clone())
             .prop_map(|(session, other, key)| Op::CommitForeign { session, other, key }),
         4 => (bucket.clone(), key.clone(), condition())
@@ -178,12 +187,16 @@ pub(crate) fn op() -> impl Strategy<Value = Op> {
         1 => bucket.clone().prop_map(|bucket| Op::DeleteAll { bucket }),
         5 => (bucket.clone(), key.clone(), 0..4usize)
             .prop_map(|(bucket, key, version)| Op::DeleteVersion { bucket, key, version }),
-        3 => (bucket.clone(), key.clone(), key.clone()).prop_map(|(bucket, from, to)| Op::Rename { bucket, from, to }),
-        2 => (bucket.clone(), any::<bool>()).prop_map(|(bucket, suspend)| Op::SetVersioning { bucket, suspend }),
-        1 => (bucket.clone(), key.clone(), 0..4usize).prop_map(|(bucket, key, version)| Op::Tag { bucket, key, version }),
+        3 => (bucket.clone(), key.clone(), key.clone())
+            .prop_map(|(bucket, from, to)| Op::Rename { bucket, from, to }),
+        2 => (bucket.clone(), any::<bool>())
+            .prop_map(|(bucket, suspend)| Op::SetVersioning { bucket, suspend }),
+        1 => (bucket.clone(), key.clone(), 0..4usize)
+            .prop_map(|(bucket, key, version)| Op::Tag { bucket, key, version }),
         5 => (place(), place(), any::<bool>(), any::<bool>())
             .prop_map(|(from, to, replace, sealed)| Op::Copy { from, to, replace, sealed }),
-        3 => (bucket, key, any::<bool>()).prop_map(|(bucket, key, sealed)| Op::CreateUpload { bucket, key, sealed }),
+        3 => (bucket, key, any::<bool>())
+            .prop_map(|(bucket, key, sealed)| Op::CreateUpload { bucket, key, sealed }),
         6 => (slot.clone(), slot.clone(), part.clone())
             .prop_map(|(session, upload, part)| Op::CommitPart { session, upload, part }),
         4 => (place(), slot.clone(), part, proptest::option::of((0..40u64, 0..40u64)))

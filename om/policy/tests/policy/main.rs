@@ -11,7 +11,7 @@ use om_policy::{
     Decision, Grants, MalformedPolicy, Policies, Policy, PolicyKind, PolicyOutcome, PrincipalMatch,
     Reason, Source, decide,
 };
-use requests::{Facts, bucket_name, caller, parse};
+use requests::{RowValues, bucket_name, caller, parse};
 use tables::{Row, blocks, rows};
 use types::{BucketAddress, BucketPath, VolumeName};
 
@@ -35,12 +35,12 @@ fn statements_apply_as_their_rows_say() {
     for block in blocks(STATEMENTS) {
         let policy = parse(block.kind, &block.text);
         for Row { line, cells, why } in block.rows {
-            let [wanted, who, action, resource, facts] = cells.as_slice() else {
+            let [wanted, who, action, resource, properties] = cells.as_slice() else {
                 panic!("line {line}: {cells:?}")
             };
-            let facts = Facts::parse(facts);
+            let properties = RowValues::parse(properties);
             let given =
-                verdict(requests::evaluate(&policy, &caller(who), action, resource, &facts));
+                verdict(requests::evaluate(&policy, &caller(who), action, resource, &properties));
             if given != *wanted {
                 wrong.push(format!("line {line}: {given}, wanted {wanted}: {why}"));
             }
@@ -62,10 +62,10 @@ fn conditioned(kind: &str, condition: &str) -> Result<Policy, MalformedPolicy> {
 fn conditions_hold_as_their_rows_say() {
     let mut wrong = Vec::new();
     for Row { line, cells, why } in rows(CONDITIONS) {
-        let [operator, key, values, facts, wanted] = cells.as_slice() else {
+        let [operator, key, values, properties, wanted] = cells.as_slice() else {
             panic!("line {line}: {cells:?}")
         };
-        let facts = Facts::parse(facts);
+        let properties = RowValues::parse(properties);
         let given = match conditioned("identity", &format!(r#""{operator}":{{"{key}":{values}}}"#))
         {
             Err(_) => "refused",
@@ -75,7 +75,7 @@ fn conditions_hold_as_their_rows_say() {
                     &caller("ada"),
                     "s3:PutObject",
                     "photos/a",
-                    &facts,
+                    &properties,
                 ) {
                     PolicyOutcome::NotApplicable => "no",
                     _ => "yes",
@@ -118,7 +118,7 @@ fn policies_together_decide_as_their_rows_say() {
         let given = names.split(',').filter(|name| !matches!(*name, "-" | "none" | "everything"));
         given.map(|name| source(name).unwrap_or_else(|| panic!("no policy {name}"))).collect()
     };
-    let facts = Facts::parse("-");
+    let properties = RowValues::parse("-");
     let mut wrong = Vec::new();
     for Row { line, cells, why } in rows(LAYERS).filter(|row| row.cells.len() > 1) {
         let [who, owner, resource, own, boundary, session, wanted] = cells.as_slice() else {
@@ -142,9 +142,10 @@ fn policies_together_decide_as_their_rows_say() {
             owner: &owner.account().expect("an account").canonical,
             granted_by_acl: is_granted_by_acl.then_some(PrincipalMatch::Account),
         };
-        let given = requests::with_request(&who, "s3:GetObject", "photos/a", &facts, |request| {
-            reason(decide(request, &policies))
-        });
+        let given =
+            requests::with_request(&who, "s3:GetObject", "photos/a", &properties, |request| {
+                reason(decide(request, &policies))
+            });
         if given != *wanted {
             wrong.push(format!("line {line}: {given}, wanted {wanted}: {why}"));
         }
@@ -231,11 +232,16 @@ fn the_tables_have_enough_rows_and_no_duplicates() {
 }
 
 /// Evaluates a read by a caller whose own volume is `home`.
-fn told(policy: &Policy, who: &str, home: &str, asked: &str) -> String {
-    let (who, facts) = (caller(who), Facts::parse("-"));
-    verdict(requests::with_request_from(home, &who, "s3:GetObject", asked, &facts, |request| {
-        policy.evaluate(request)
-    }))
+fn explained(policy: &Policy, who: &str, home: &str, asked: &str) -> String {
+    let (who, properties) = (caller(who), RowValues::parse("-"));
+    verdict(requests::with_request_from(
+        home,
+        &who,
+        "s3:GetObject",
+        asked,
+        &properties,
+        |request| policy.evaluate(request),
+    ))
 }
 
 /// Evaluates an identity policy with one statement, for a caller whose own volume is `red`.
@@ -243,7 +249,7 @@ fn in_tenant(effect: &str, field: &str, arn: &str, asked: &str) -> String {
     let text = format!(
         r#"{{"Version":"2012-10-17","Statement":[{{"Effect":"{effect}","Action":"*","{field}":"{arn}"}}]}}"#
     );
-    told(&Policy::parse(&text, PolicyKind::Identity).expect("good"), "ada", "red", asked)
+    explained(&Policy::parse(&text, PolicyKind::Identity).expect("good"), "ada", "red", asked)
 }
 
 /// Returns a bucket policy that lets everybody read.
@@ -325,7 +331,11 @@ fn a_bucket_policy_names_its_bucket_with_or_without_the_volume() {
         for home in ["s3v", "red", "blue"] {
             let asked =
                 if bucket == "photos" { ":photos/cat".to_owned() } else { format!("{bucket}/cat") };
-            assert_eq!(told(&policy, "nobody", home, &asked), "allow 1", "{bucket}: {arn}: {home}");
+            assert_eq!(
+                explained(&policy, "nobody", home, &asked),
+                "allow 1",
+                "{bucket}: {arn}: {home}"
+            );
         }
     }
 }

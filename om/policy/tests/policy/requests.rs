@@ -1,8 +1,8 @@
 //! Parses the cells of the tables, and builds the requests that the tests evaluate.
 
 use om_policy::{
-    Account, Action, Caller, Context, Fact, KeyName, Locality, Permission, Policy, PolicyKind,
-    PolicyOutcome, Request, Resource,
+    Account, Action, Caller, Context, ContextValue, KeyName, Locality, Permission, Policy,
+    PolicyKind, PolicyOutcome, Request, Resource,
 };
 use types::{BucketAddress, BucketName, ObjectKey, Timestamp, VolumeName};
 
@@ -60,13 +60,13 @@ pub(crate) fn caller(word: &str) -> Caller {
 }
 
 /// Values of the condition keys in a row.
-pub(crate) struct Facts<'a> {
-    named: Vec<(KeyName, Vec<Fact<'a>>, bool)>,
+pub(crate) struct RowValues<'a> {
+    named: Vec<(KeyName, Vec<ContextValue<'a>>, bool)>,
     tags: Vec<(KeyName, Vec<(String, String)>)>,
-    foreign: Vec<(&'a str, Fact<'a>)>,
+    foreign: Vec<(&'a str, ContextValue<'a>)>,
 }
 
-fn fact(text: &str) -> Fact<'_> {
+fn context_value(text: &str) -> ContextValue<'_> {
     match text.split_at_checked(1) {
         Some(("#", number)) => number.parse::<i64>().expect("a number").into(),
         Some(("@", time)) => seconds(time).into(),
@@ -94,9 +94,9 @@ fn seconds(text: &str) -> Timestamp {
     Timestamp((midnight + seconds) * 1000)
 }
 
-impl<'a> Facts<'a> {
+impl<'a> RowValues<'a> {
     pub(crate) fn parse(cell: &'a str) -> Self {
-        let mut facts = Self { named: Vec::new(), tags: Vec::new(), foreign: Vec::new() };
+        let mut properties = Self { named: Vec::new(), tags: Vec::new(), foreign: Vec::new() };
         for (key, value) in
             cell.split(';').filter(|part| *part != "-").filter_map(|part| part.split_once('='))
         {
@@ -105,29 +105,31 @@ impl<'a> Facts<'a> {
             let known = KeyName::ALL.iter().copied().find(|name| name.as_str() == start);
             match (known, tag) {
                 (Some(name), Some(tag)) => {
-                    facts.tags.push((name, vec![(tag.to_owned(), value.to_owned())]))
+                    properties.tags.push((name, vec![(tag.to_owned(), value.to_owned())]))
                 }
-                (Some(name), None) => match value
-                    .strip_prefix('[')
-                    .and_then(|list| list.strip_suffix(']'))
-                {
-                    Some(list) => {
-                        let values =
-                            list.split(',').filter(|value| !value.is_empty()).map(fact).collect();
-                        facts.named.push((name, values, true));
+                (Some(name), None) => {
+                    match value.strip_prefix('[').and_then(|list| list.strip_suffix(']')) {
+                        Some(list) => {
+                            let values = list
+                                .split(',')
+                                .filter(|value| !value.is_empty())
+                                .map(context_value)
+                                .collect();
+                            properties.named.push((name, values, true));
+                        }
+                        None => properties.named.push((name, vec![context_value(value)], false)),
                     }
-                    None => facts.named.push((name, vec![fact(value)], false)),
-                },
-                (None, _) => facts.foreign.push((key, fact(value))),
+                }
+                (None, _) => properties.foreign.push((key, context_value(value))),
             }
         }
-        facts
+        properties
     }
 
     fn context(&self) -> Context<'_> {
         let mut context = Context::default();
-        for (name, facts, is_list) in &self.named {
-            match facts.as_slice() {
+        for (name, properties, is_list) in &self.named {
+            match properties.as_slice() {
                 [one] if !is_list => context.set(*name, one.clone()),
                 many => context.set_many(*name, many.iter().cloned()),
             }
@@ -135,8 +137,8 @@ impl<'a> Facts<'a> {
         for (name, tags) in &self.tags {
             context.set_tags(*name, tags);
         }
-        for (name, fact) in &self.foreign {
-            context.set_foreign(name, [fact.clone()]);
+        for (name, context_value) in &self.foreign {
+            context.set_foreign(name, [context_value.clone()]);
         }
         context
     }
@@ -156,10 +158,10 @@ pub(crate) fn with_request<T>(
     caller: &Caller,
     action_word: &str,
     resource: &str,
-    facts: &Facts<'_>,
+    properties: &RowValues<'_>,
     question: impl FnOnce(&Request<'_>) -> T,
 ) -> T {
-    with_request_from("s3v", caller, action_word, resource, facts, question)
+    with_request_from("s3v", caller, action_word, resource, properties, question)
 }
 
 /// Builds the request of a caller whose own volume is `home`.
@@ -168,10 +170,10 @@ pub(crate) fn with_request_from<T>(
     caller: &Caller,
     action_word: &str,
     resource: &str,
-    facts: &Facts<'_>,
+    properties: &RowValues<'_>,
     question: impl FnOnce(&Request<'_>) -> T,
 ) -> T {
-    let context = facts.context();
+    let context = properties.context();
     let none = || BucketAddress::from(bucket_name("none"));
     let address = resource
         .split('/')
@@ -207,7 +209,7 @@ pub(crate) fn evaluate(
     caller: &Caller,
     action: &str,
     resource: &str,
-    facts: &Facts<'_>,
+    properties: &RowValues<'_>,
 ) -> PolicyOutcome {
-    with_request(caller, action, resource, facts, |request| policy.evaluate(request))
+    with_request(caller, action, resource, properties, |request| policy.evaluate(request))
 }

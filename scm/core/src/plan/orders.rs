@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_is_told_to_create_a_pipeline_until_it_serves_it_and_never_again() {
+    fn a_member_is_ordered_to_create_a_pipeline_until_it_serves_it_and_never_again() {
         let mut world = World::with_datanodes(4);
         let pipeline = world.allocate_pipeline([1, 2, 3]);
         assert!(matches!(orders(&world, 1)[..], [NodeOrder::CreatePipeline { .. }]));

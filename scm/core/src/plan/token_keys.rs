@@ -222,7 +222,8 @@ mod tests {
                     let difference = newest.seals_from.0.abs_diff(leader.wall().0);
                     assert!(
                         difference <= 26 * HOUR,
-                        "{hours} h, {for_seconds} s: the newest key's date is far from the wall clock"
+                        "{hours} h, {for_seconds} s: the newest key's date is far from the wall \
+                         clock"
                     );
                 }
             }

@@ -79,8 +79,16 @@ impl Counters {
     /// skipped, because they exist only in rows. Token key ids are not skipped either, because each
     /// new leader resends all keys.
     pub(crate) fn skip(&mut self, count: u64) {
-        let Self { datanode, pipeline, member, container, deletion, registration: _, token_key: _ } =
-            self;
+        let Self {
+            datanode,
+            pipeline,
+            member,
+            container,
+            deletion,
+            // These are not skipped.
+            registration: _,
+            token_key: _,
+        } = self;
         for counter in [datanode, pipeline, member, container, deletion] {
             *counter += count;
         }

@@ -27,7 +27,8 @@ pub enum AdminError {
     #[error(transparent)]
     Endpoint(#[from] EndpointError),
     #[error(
-        "no access key: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use --access-key and --secret-key"
+        "no access key: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use --access-key and \
+         --secret-key"
     )]
     NoKeys,
     #[error("--account is not valid here; pass the account as an argument")]

@@ -14,15 +14,18 @@ pub enum EndpointError {
     #[error("{endpoint} does not speak TLS: use --endpoint http://{authority}")]
     NoTls { endpoint: String, authority: String },
     #[error(
-        "{0} has a certificate from an unknown authority: add the authority's certificate with --ca-file FILE"
+        "{0} has a certificate from an unknown authority: add the authority's certificate with \
+         --ca-file FILE"
     )]
     UnknownAuthority(String),
     #[error(
-        "{0} is not an admin listener but an S3 endpoint: the admin port is 19878 unless admin.addr overrides it"
+        "{0} is not an admin listener but an S3 endpoint: the admin port is 19878 unless \
+         admin.addr overrides it"
     )]
     S3(String),
     #[error(
-        "{endpoint} is not an admin listener: its response ({status}) is not valid; the admin port is 19878 unless admin.addr overrides it"
+        "{endpoint} is not an admin listener: its response ({status}) is not valid; the admin port \
+         is 19878 unless admin.addr overrides it"
     )]
     Stranger { endpoint: String, status: u16 },
     #[error("cannot reach {endpoint}: {why}")]
@@ -107,8 +110,9 @@ mod tests {
             (("content-type", "application/xml"), ("content-type", "application/json"));
         let id = ("x-amz-request-id", "7");
         let own = "This port requires TLS. Use an https:// URL.\n";
-        let nginx = "<html><head><title>400 The plain HTTP request was sent to HTTPS port</title></head></html>";
-        for (given, status, headers, body, told) in [
+        let nginx = "<html><head><title>400 The plain HTTP request was sent to HTTPS port</title>\
+            </head></html>";
+        for (given, status, headers, body, beginning) in [
             (
                 "http://h:1",
                 400,
@@ -168,7 +172,7 @@ mod tests {
             ),
         ] {
             let text = strange(given, status, headers, body);
-            assert!(text.starts_with(told) && !text.contains('\n'), "{text}");
+            assert!(text.starts_with(beginning) && !text.contains('\n'), "{text}");
         }
     }
 

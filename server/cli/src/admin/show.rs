@@ -30,7 +30,8 @@ pub(super) fn for_people(command: &AdminCommand, answer: &Value) -> String {
             &["id", "name", "state", "data_endpoint", "containers", "pipelines", "disks"],
         ),
         AdminCommand::Secret(SecretCommand::Create { .. }) => format!(
-            "user        {}\naccess key  {}\nsecret key  {}\nThe secret key will not be shown again.",
+            "user        {}\naccess key  {}\nsecret key  {}\n\
+             The secret key will not be shown again.",
             text(&answer["user"]),
             text(&answer["access_key"]),
             text(&answer["secret_key"]),
@@ -107,7 +108,8 @@ fn account(command: &AccountCommand, answer: &Value) -> String {
             let row = table(&Value::Array(vec![answer.clone()]), &COLUMNS);
             match answer.get("secret_key") {
                 Some(secret) => format!(
-                    "{row}\naccess key  {}\nsecret key  {}\nThe secret key will not be shown again.",
+                    "{row}\naccess key  {}\nsecret key  {}\n\
+                     The secret key will not be shown again.",
                     text(&answer["access_key"]),
                     text(secret)
                 ),
@@ -122,7 +124,8 @@ fn token(command: &TokenCommand, answer: &Value) -> String {
     let (credentials, token) = (&answer["Credentials"], &answer["Token"]);
     match command {
         TokenCommand::Get { .. } => format!(
-            "access key     {}\nsecret key     {}\nsession token  {}\nvalid until    {}, renewable until {}\n\
+            "access key     {}\nsecret key     {}\nsession token  {}\n\
+             valid until    {}, renewable until {}\n\
              The secret and the session token are not shown again.",
             text(&credentials["AccessKeyId"]),
             text(&credentials["SecretAccessKey"]),
@@ -199,7 +202,8 @@ fn status(answer: &Value) -> String {
     );
     let _ = writeln!(
         out,
-        "namespace    {} buckets, {} writes in progress, {} deleted objects and {} blocks to reclaim",
+        "namespace    {} buckets, {} writes in progress, {} deleted objects and {} blocks to \
+         reclaim",
         om["buckets"], om["open_keys"], om["deleted_pending"], scm["blocks_to_delete"]
     );
     out.trim_end().to_owned()

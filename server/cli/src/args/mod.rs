@@ -516,7 +516,9 @@ pub enum AccountCommand {
         without_key: bool,
     },
     /// Change the given settings of an account
-    #[command(group(clap::ArgGroup::new("what").required(true).multiple(true).args(["name", "email", "admin"])))]
+    #[command(group(
+        clap::ArgGroup::new("what").required(true).multiple(true).args(["name", "email", "admin"])
+    ))]
     Update {
         /// Id or number of the account
         id: String,

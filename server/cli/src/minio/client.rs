@@ -21,7 +21,7 @@ use crate::region::ServerRegion;
 
 /// How long requests are retried while the server is starting. Many compose files run `mc` at the
 /// same time as the server, and MinIO's client retries its requests too.
-const PATIENCE: Duration = Duration::from_secs(10);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_EVERY: Duration = Duration::from_millis(300);
 /// Limits of one request. A listing has at most 1,000 keys of 1,024 bytes.
 const LIMITS: Limits = Limits { timeout: Duration::from_secs(30), max_bytes: 16 << 20 };
@@ -399,7 +399,7 @@ impl Client {
             .uri(format!("{}{path}", host.url))
             .body(Bytes::from(body))
             .map_err(|error| ClientError::Signing(error.to_string()))?;
-        let give_up = Instant::now() + PATIENCE;
+        let give_up = Instant::now() + RETRY_TIMEOUT;
         let send = async |region: &str| -> Result<_, ClientError> {
             loop {
                 let signed = host.sign(request.clone(), region)?;

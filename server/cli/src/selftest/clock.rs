@@ -58,7 +58,8 @@ impl ClockReadings {
         if self.went_back {
             return Finding::problem(
                 TOPIC,
-                "the monotonic clock went backwards, which is a fault of the hardware or hypervisor",
+                "the monotonic clock went backwards, which is a fault of the hardware or \
+                 hypervisor",
                 "Update the firmware, or choose another clock source in the kernel's options.",
             );
         }

@@ -83,7 +83,8 @@ fn kind_finding(kind: &str) -> Option<Finding> {
         "nfs" | "nfs4" | "cifs" | "smb3" | "smbfs" | "9p" | "afs" | "ceph" | "lustre" | "ncpfs"
         | "fuse.glusterfs" | "fuse.sshfs" | "fuse.s3fs" | "fuse.rclone" | "fuse.gcsfuse"
         | "fuse.juicefs" => problem(
-            "stores data on another machine, which may confirm a sync before the data is on its disk",
+            "stores data on another machine, which may confirm a sync before the data is on \
+             its disk",
             USE_A_DISK,
         ),
         "vfat" | "msdos" | "exfat" => {
@@ -119,8 +120,8 @@ fn option_finding(option: &str) -> Option<Finding> {
         )),
         "data=writeback" => Some(Finding::warning(
             TOPIC,
-            "with the mount option data=writeback, files can contain old data after a power failure. \
-             Trioxide detects it with checksums",
+            "with the mount option data=writeback, files can contain old data after a power \
+             failure. Trioxide detects it with checksums",
             "Remove this option from /etc/fstab and mount the file system again.",
         )),
         _ => None,

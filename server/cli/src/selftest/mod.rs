@@ -1,7 +1,7 @@
 //! `trioxide selftest`: checks whether objects stored on this machine survive a power failure.
 //!
-//! Each module measures one property and evaluates the result in a pure function. All files are in a
-//! separate directory, which is removed at the end (`folder`).
+//! Each module measures one property and evaluates the result in a pure function. All files are in
+//! a separate directory, which is removed at the end (`folder`).
 
 mod clock;
 mod features;
@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use clap::Args;
 use serde_json::Value;
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::signal::unix::SignalKind;
 
 use self::clock::ClockWatch;
 use self::file_system::FileSystem;
@@ -64,7 +64,8 @@ pub async fn run(args: SelftestArgs) -> ExitCode {
     let stop = Arc::new(AtomicBool::new(false));
     let stopped = Arc::clone(&stop);
     let signals = tokio::spawn(async move {
-        wait_for_signal().await;
+        let kinds = [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()];
+        runtime::wait_for_signal(&kinds).await;
         stopped.store(true, Ordering::Relaxed);
     });
     let (json, checked_stop) = (args.json, Arc::clone(&stop));
@@ -106,19 +107,6 @@ pub async fn run(args: SelftestArgs) -> ExitCode {
 fn show(text: &str) {
     let mut screen = io::stderr();
     let _ = screen.write_all(text.as_bytes()).and_then(|()| screen.flush());
-}
-
-/// Waits until the user or the system asks the process to stop.
-async fn wait_for_signal() {
-    let kinds = [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()];
-    let [Ok(mut interrupt), Ok(mut terminate), Ok(mut hangup)] = kinds.map(signal) else {
-        return std::future::pending().await;
-    };
-    tokio::select! {
-        _ = interrupt.recv() => {}
-        _ = terminate.recv() => {}
-        _ = hangup.recv() => {}
-    }
 }
 
 fn examine(

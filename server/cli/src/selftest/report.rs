@@ -112,8 +112,8 @@ impl Verdict {
                 "This machine keeps Trioxide's promise: stored objects survive a power failure."
             }
             Self::Unproven => {
-                "No problem was found. Only a real power failure can show whether this machine keeps \
-                 Trioxide's promise that stored objects survive it."
+                "No problem was found. Only a real power failure can show whether this machine \
+                 keeps Trioxide's promise that stored objects survive it."
             }
             Self::Broken => {
                 "This machine does not keep Trioxide's promise that stored objects survive a power \

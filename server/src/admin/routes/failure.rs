@@ -159,7 +159,8 @@ impl Failure {
         Self::new(
             StatusCode::NOT_FOUND,
             "NoSuchRoute",
-            "this process does not accept administration requests: use a gateway or a single server",
+            "this process does not accept administration requests: use a gateway or a single \
+             server",
         )
     }
 

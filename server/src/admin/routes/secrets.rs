@@ -47,7 +47,7 @@ pub(super) async fn own(
     answer(&admin, None, which, request).await
 }
 
-pub(super) async fn of(
+pub(super) async fn for_user(
     State(admin): State<Arc<Admin>>,
     Path(user): Path<String>,
     Query(which): Query<SecretQuery>,

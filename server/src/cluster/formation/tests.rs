@@ -466,10 +466,10 @@ fn only_the_first_member_founds_and_only_when_no_other_member_has_a_log() {
             others.into_iter().filter_map(|(endpoint, status)| Some((endpoint, status?.clone())));
         plan_next_step(&roster(me), &answers.collect())
     };
-    assert_eq!(plan(1, Some(&new)), NextStep::Found);
+    assert_eq!(plan(1, Some(&new)), NextStep::CreateGroup);
     assert_eq!(
         plan(1, Some(&invited)),
-        NextStep::Found,
+        NextStep::CreateGroup,
         "an earlier attempt of this founder got that far"
     );
     assert_eq!(plan(2, Some(&new)), NextStep::Wait);

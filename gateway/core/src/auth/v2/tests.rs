@@ -130,7 +130,8 @@ fn the_documented_requests_are_accepted() {
             "{method} {target}"
         );
     }
-    let url = "/photos/puppy.jpg?AWSAccessKeyId=AKIAIOSFODNN7EXAMPLE&Signature=NpgCjnDzrM%2BWFzoENXmpNDUsSn8%3D&Expires=1175139620";
+    let url = "/photos/puppy.jpg?AWSAccessKeyId=AKIAIOSFODNN7EXAMPLE&Signature=\
+        NpgCjnDzrM%2BWFzoENXmpNDUsSn8%3D&Expires=1175139620";
     let presigned = head("GET", url, &[("host", hosted)]);
     assert_eq!(authenticate(&presigned, Timestamp(1_175_139_620_000)), Ok(()));
     assert_eq!(refusal(&presigned, Timestamp(1_175_139_621_000)), S3ErrorCode::AccessDenied);

@@ -14,7 +14,8 @@ fn a_form_is_converted_to_the_equivalent_put() {
         ("x-amz-storage-class", "STANDARD"),
         (
             "tagging",
-            "<Tagging><TagSet><Tag><Key>a b</Key><Value>1+2</Value></Tag><Tag><Key>c</Key><Value/></Tag></TagSet></Tagging>",
+            "<Tagging><TagSet><Tag><Key>a b</Key><Value>1+2</Value></Tag><Tag><Key>c</Key><Value/>\
+             </Tag></TagSet></Tagging>",
         ),
         ("x-amz-date", "20151229T000000Z"),
         ("submit", "Upload"),
@@ -106,7 +107,7 @@ fn the_form_selects_the_response() {
     }
     let (key, etag) = (ObjectKey::parse("a/b c").expect("a key"), ETag::whole(Md5([0; 16])));
     let location = |target| SuccessAction::location(target, bucket().name(), &key, etag);
-    let told = "bucket=bucket&key=a%2Fb%20c&etag=%2200000000000000000000000000000000%22";
-    assert_eq!(location("http://h/done"), format!("http://h/done?{told}"));
-    assert_eq!(location("http://h/done?a=b#c"), format!("http://h/done?a=b&{told}#c"));
+    let appended = "bucket=bucket&key=a%2Fb%20c&etag=%2200000000000000000000000000000000%22";
+    assert_eq!(location("http://h/done"), format!("http://h/done?{appended}"));
+    assert_eq!(location("http://h/done?a=b#c"), format!("http://h/done?a=b&{appended}#c"));
 }

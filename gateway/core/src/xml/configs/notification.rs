@@ -112,7 +112,8 @@ fn read_ends(xml: &mut XmlReader<'_>) -> Result<Ends, S3Error> {
             }
         };
         if slot.replace(value).is_some() {
-            let why = "Cannot specify more than one prefix rule or more than one suffix rule in a filter.";
+            let why = "Cannot specify more than one prefix rule or more than one suffix rule in a \
+                filter.";
             return Err(S3Error::invalid_argument(why, "FilterRule.Name", end));
         }
     }

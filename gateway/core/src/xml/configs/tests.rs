@@ -39,9 +39,9 @@ const REQUEST: S3ErrorCode = S3ErrorCode::InvalidRequest;
 fn cors_is_returned_as_it_was_sent() {
     comes_back::<CorsConfiguration>(
         "<CORSRule><ID>a</ID><AllowedMethod>GET</AllowedMethod><AllowedMethod>PUT</AllowedMethod>\
-         <AllowedOrigin>http://*.e&amp;m</AllowedOrigin><AllowedHeader>x-*</AllowedHeader><ExposeHeader>ETag</ExposeHeader>\
-         <MaxAgeSeconds>3000</MaxAgeSeconds></CORSRule>\
-         <CORSRule><AllowedMethod>HEAD</AllowedMethod><AllowedOrigin>*</AllowedOrigin></CORSRule>",
+         <AllowedOrigin>http://*.e&amp;m</AllowedOrigin><AllowedHeader>x-*</AllowedHeader>\
+         <ExposeHeader>ETag</ExposeHeader><MaxAgeSeconds>3000</MaxAgeSeconds></CORSRule><CORSRule>\
+         <AllowedMethod>HEAD</AllowedMethod><AllowedOrigin>*</AllowedOrigin></CORSRule>",
     );
     refused::<CorsConfiguration>(MALFORMED, "");
     refused::<CorsConfiguration>(MALFORMED, "<Rule/>");
@@ -51,7 +51,8 @@ fn cors_is_returned_as_it_was_sent() {
     );
     let with = |more: &str| {
         format!(
-            "<CORSRule><AllowedMethod>GET</AllowedMethod><AllowedOrigin>*</AllowedOrigin>{more}</CORSRule>"
+            "<CORSRule><AllowedMethod>GET</AllowedMethod>\
+             <AllowedOrigin>*</AllowedOrigin>{more}</CORSRule>"
         )
     };
     refused::<CorsConfiguration>(MALFORMED, &with("<MaxAgeSeconds>soon</MaxAgeSeconds>"));
@@ -62,25 +63,29 @@ fn cors_is_returned_as_it_was_sent() {
 #[test]
 fn lifecycle_is_returned_as_it_was_sent() {
     comes_back::<LifecycleConfiguration>(
-        "<Rule><ID>a</ID><Prefix>p/</Prefix><Status>Enabled</Status><Expiration><Days>31</Days></Expiration></Rule>\
-         <Rule><ID>b</ID><Filter></Filter><Status>Disabled</Status>\
-         <Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration></Rule>\
-         <Rule><ID>c</ID><Filter><And><Prefix></Prefix><Tag><Key>k</Key><Value>v</Value></Tag>\
-         <ObjectSizeGreaterThan>1</ObjectSizeGreaterThan><ObjectSizeLessThan>9000000000</ObjectSizeLessThan></And></Filter>\
-         <Status>Enabled</Status><Expiration><Date>2030-01-01T00:00:00.000Z</Date></Expiration>\
-         <Transition><Date>2029-01-01T00:00:00.000Z</Date><StorageClass>COLD</StorageClass></Transition>\
-         <NoncurrentVersionTransition><NoncurrentDays>2</NoncurrentDays><NewerNoncurrentVersions>3</NewerNoncurrentVersions>\
-         <StorageClass>COLD</StorageClass></NoncurrentVersionTransition>\
-         <NoncurrentVersionExpiration><NoncurrentDays>6</NoncurrentDays></NoncurrentVersionExpiration></Rule>\
-         <Rule><ID>d</ID><Filter><Prefix>q</Prefix></Filter><Status>Enabled</Status>\
-         <AbortIncompleteMultipartUpload><DaysAfterInitiation>7</DaysAfterInitiation></AbortIncompleteMultipartUpload></Rule>",
+        "<Rule><ID>a</ID><Prefix>p/</Prefix><Status>Enabled</Status><Expiration><Days>31</Days>\
+         </Expiration></Rule><Rule><ID>b</ID><Filter></Filter><Status>Disabled</Status><Expiration>\
+         <ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration></Rule><Rule>\
+         <ID>c</ID><Filter><And><Prefix></Prefix><Tag><Key>k</Key><Value>v</Value></Tag>\
+         <ObjectSizeGreaterThan>1</ObjectSizeGreaterThan>\
+         <ObjectSizeLessThan>9000000000</ObjectSizeLessThan></And></Filter><Status>Enabled</Status>\
+         <Expiration><Date>2030-01-01T00:00:00.000Z</Date></Expiration><Transition>\
+         <Date>2029-01-01T00:00:00.000Z</Date><StorageClass>COLD</StorageClass></Transition>\
+         <NoncurrentVersionTransition><NoncurrentDays>2</NoncurrentDays>\
+         <NewerNoncurrentVersions>3</NewerNoncurrentVersions><StorageClass>COLD</StorageClass>\
+         </NoncurrentVersionTransition><NoncurrentVersionExpiration>\
+         <NoncurrentDays>6</NoncurrentDays></NoncurrentVersionExpiration></Rule><Rule><ID>d</ID>\
+         <Filter><Prefix>q</Prefix></Filter><Status>Enabled</Status>\
+         <AbortIncompleteMultipartUpload><DaysAfterInitiation>7</DaysAfterInitiation>\
+         </AbortIncompleteMultipartUpload></Rule>",
     );
 }
 
 #[test]
 fn a_lifecycle_rule_gets_an_id_and_a_date_becomes_its_midnight() {
     shows::<LifecycleConfiguration>(
-        "<Rule><Prefix/><Status>Enabled</Status><Expiration><Date>2017-09-27</Date></Expiration></Rule>",
+        "<Rule><Prefix/><Status>Enabled</Status><Expiration><Date>2017-09-27</Date></Expiration>\
+         </Rule>",
         "<Rule><ID>rule-1</ID><Prefix></Prefix><Status>Enabled</Status>\
          <Expiration><Date>2017-09-27T00:00:00.000Z</Date></Expiration></Rule>",
     );
@@ -97,23 +102,37 @@ fn invalid_lifecycle_rules_are_rejected() {
         (MALFORMED, format!("<Status>Enabled</Status>{days}")),
         (MALFORMED, format!("<Prefix/><Filter/><Status>Enabled</Status>{days}")),
         (MALFORMED, "<Prefix/><Status>Enabled</Status><Expiration/>".to_owned()),
-        (MALFORMED, "<Prefix/><Status>Enabled</Status><Expiration><Date>20200101</Date></Expiration>".to_owned()),
         (
             MALFORMED,
-            "<Prefix/><Status>Enabled</Status><Expiration><Days>1</Days><Date>2030-01-01T00:00:00Z</Date></Expiration>"
+            "<Prefix/><Status>Enabled</Status><Expiration><Date>20200101</Date></Expiration>"
                 .to_owned(),
         ),
-        (ARGUMENT, "<Prefix/><Status>Enabled</Status><Expiration><Days>0</Days></Expiration>".to_owned()),
-        (ARGUMENT, "<Prefix/><Status>Enabled</Status><Expiration><Days>-1</Days></Expiration>".to_owned()),
         (
             MALFORMED,
-            "<Prefix/><Status>Enabled</Status><NoncurrentVersionExpiration><NewerNoncurrentVersions>1</NewerNoncurrentVersions>\
-             </NoncurrentVersionExpiration>"
+            "<Prefix/><Status>Enabled</Status><Expiration><Days>1</Days>\
+             <Date>2030-01-01T00:00:00Z</Date></Expiration>"
+                .to_owned(),
+        ),
+        (
+            ARGUMENT,
+            "<Prefix/><Status>Enabled</Status><Expiration><Days>0</Days></Expiration>".to_owned(),
+        ),
+        (
+            ARGUMENT,
+            "<Prefix/><Status>Enabled</Status><Expiration><Days>-1</Days></Expiration>".to_owned(),
+        ),
+        (
+            MALFORMED,
+            "<Prefix/><Status>Enabled</Status><NoncurrentVersionExpiration>\
+             <NewerNoncurrentVersions>1</NewerNoncurrentVersions></NoncurrentVersionExpiration>"
                 .to_owned(),
         ),
         (MALFORMED, format!("<Prefix/><Status>Enabled</Status>{days}<Unknown/>")),
         // Two conditions need an `And` around them.
-        (MALFORMED, format!("<Filter><Prefix>a</Prefix>{tag}</Filter><Status>Enabled</Status>{days}")),
+        (
+            MALFORMED,
+            format!("<Filter><Prefix>a</Prefix>{tag}</Filter><Status>Enabled</Status>{days}"),
+        ),
         (
             MALFORMED,
             format!(
@@ -131,19 +150,23 @@ fn invalid_lifecycle_rules_are_rejected() {
 #[test]
 fn the_default_encryption_is_returned_as_it_was_sent() {
     comes_back::<EncryptionConfiguration>(
-        "<Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>aws:kms</SSEAlgorithm><KMSMasterKeyID>k</KMSMasterKeyID>\
-         </ApplyServerSideEncryptionByDefault><BucketKeyEnabled>true</BucketKeyEnabled></Rule>",
+        "<Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>aws:kms</SSEAlgorithm>\
+         <KMSMasterKeyID>k</KMSMasterKeyID></ApplyServerSideEncryptionByDefault>\
+         <BucketKeyEnabled>true</BucketKeyEnabled></Rule>",
     );
-    let plain = "<ApplyServerSideEncryptionByDefault><SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault>";
+    let plain = "<ApplyServerSideEncryptionByDefault><SSEAlgorithm>AES256</SSEAlgorithm>\
+        </ApplyServerSideEncryptionByDefault>";
     shows::<EncryptionConfiguration>(
         &format!(
-            "<Rule>{plain}<BlockedEncryptionTypes><EncryptionType>NONE</EncryptionType></BlockedEncryptionTypes></Rule>"
+            "<Rule>{plain}<BlockedEncryptionTypes><EncryptionType>NONE</EncryptionType>\
+             </BlockedEncryptionTypes></Rule>"
         ),
         &format!("<Rule>{plain}<BucketKeyEnabled>false</BucketKeyEnabled></Rule>"),
     );
     let of = |algorithm: &str| {
         format!(
-            "<Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>{algorithm}</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule>"
+            "<Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>{algorithm}</SSEAlgorithm>\
+             </ApplyServerSideEncryptionByDefault></Rule>"
         )
     };
     refused::<EncryptionConfiguration>(S3ErrorCode::NotImplemented, &of("aws:kms:dsse"));
@@ -161,15 +184,18 @@ fn the_default_encryption_is_returned_as_it_was_sent() {
 #[test]
 fn a_website_is_returned_as_it_was_sent() {
     comes_back::<WebsiteConfiguration>(
-        "<IndexDocument><Suffix>index.html</Suffix></IndexDocument><ErrorDocument><Key>e.html</Key></ErrorDocument>\
-         <RoutingRules><RoutingRule><Condition><KeyPrefixEquals>a/</KeyPrefixEquals>\
-         <HttpErrorCodeReturnedEquals>404</HttpErrorCodeReturnedEquals></Condition>\
-         <Redirect><Protocol>https</Protocol><HostName>h</HostName><ReplaceKeyPrefixWith>b/</ReplaceKeyPrefixWith>\
-         <HttpRedirectCode>302</HttpRedirectCode></Redirect></RoutingRule>\
-         <RoutingRule><Redirect><ReplaceKeyWith>k</ReplaceKeyWith></Redirect></RoutingRule></RoutingRules>",
+        "<IndexDocument><Suffix>index.html</Suffix></IndexDocument><ErrorDocument><Key>e.html</Key>\
+         </ErrorDocument><RoutingRules><RoutingRule><Condition>\
+         <KeyPrefixEquals>a/</KeyPrefixEquals>\
+         <HttpErrorCodeReturnedEquals>404</HttpErrorCodeReturnedEquals></Condition><Redirect>\
+         <Protocol>https</Protocol><HostName>h</HostName>\
+         <ReplaceKeyPrefixWith>b/</ReplaceKeyPrefixWith><HttpRedirectCode>302</HttpRedirectCode>\
+         </Redirect></RoutingRule><RoutingRule><Redirect><ReplaceKeyWith>k</ReplaceKeyWith>\
+         </Redirect></RoutingRule></RoutingRules>",
     );
     comes_back::<WebsiteConfiguration>(
-        "<RedirectAllRequestsTo><HostName>h</HostName><Protocol>http</Protocol></RedirectAllRequestsTo>",
+        "<RedirectAllRequestsTo><HostName>h</HostName><Protocol>http</Protocol>\
+         </RedirectAllRequestsTo>",
     );
     let index = "<IndexDocument><Suffix>i</Suffix></IndexDocument>";
     refused::<WebsiteConfiguration>(ARGUMENT, "");
@@ -184,7 +210,8 @@ fn a_website_is_returned_as_it_was_sent() {
     );
     let rule = |redirect: &str| {
         format!(
-            "{index}<RoutingRules><RoutingRule><Redirect>{redirect}</Redirect></RoutingRule></RoutingRules>"
+            "{index}<RoutingRules><RoutingRule><Redirect>{redirect}</Redirect></RoutingRule>\
+             </RoutingRules>"
         )
     };
     refused::<WebsiteConfiguration>(MALFORMED, &rule("<Protocol>ftp</Protocol>"));
@@ -199,11 +226,11 @@ fn notifications_are_returned_as_they_were_sent() {
     let filter = "<Filter><S3Key><FilterRule><Name>Prefix</Name><Value>in/</Value></FilterRule>\
                   <FilterRule><Name>Suffix</Name><Value>.jpg</Value></FilterRule></S3Key></Filter>";
     comes_back::<NotificationConfiguration>(&format!(
-        "<TopicConfiguration><Id>t</Id><Topic>arn:aws:sns:us-east-1:1:t</Topic><Event>s3:ObjectCreated:*</Event>{filter}\
-         </TopicConfiguration>\
-         <QueueConfiguration><Id>q</Id><Queue>arn:aws:sqs:us-east-1:1:q</Queue><Event>s3:ObjectRemoved:Delete</Event>\
-         </QueueConfiguration>\
-         <CloudFunctionConfiguration><Id>f</Id><CloudFunction>arn:aws:lambda:us-east-1:1:function:f</CloudFunction>\
+        "<TopicConfiguration><Id>t</Id><Topic>arn:aws:sns:us-east-1:1:t</Topic>\
+         <Event>s3:ObjectCreated:*</Event>{filter}</TopicConfiguration><QueueConfiguration>\
+         <Id>q</Id><Queue>arn:aws:sqs:us-east-1:1:q</Queue><Event>s3:ObjectRemoved:Delete</Event>\
+         </QueueConfiguration><CloudFunctionConfiguration><Id>f</Id>\
+         <CloudFunction>arn:aws:lambda:us-east-1:1:function:f</CloudFunction>\
          <Event>s3:ObjectTagging:*</Event></CloudFunctionConfiguration>"
     ));
     let queue = |inside: &str| {
@@ -214,7 +241,8 @@ fn notifications_are_returned_as_they_were_sent() {
     refused::<NotificationConfiguration>(
         ARGUMENT,
         &queue(
-            "<Event>s3:ObjectCreated:*</Event><Filter><S3Key><FilterRule><Name>infix</Name><Value>x</Value></FilterRule></S3Key></Filter>",
+            "<Event>s3:ObjectCreated:*</Event><Filter><S3Key><FilterRule><Name>infix</Name>\
+             <Value>x</Value></FilterRule></S3Key></Filter>",
         ),
     );
     refused::<NotificationConfiguration>(
@@ -233,12 +261,15 @@ fn logging_is_returned_with_its_key_format_and_without_its_grants() {
     let enabled = |inside: &str| format!("<LoggingEnabled>{inside}</LoggingEnabled>");
     let partitioned = |date: &str| {
         enabled(&format!(
-            "{to}<TargetObjectKeyFormat><PartitionedPrefix><PartitionDateSource>{date}</PartitionDateSource></PartitionedPrefix>\
+            "{to}<TargetObjectKeyFormat><PartitionedPrefix>\
+             <PartitionDateSource>{date}</PartitionDateSource></PartitionedPrefix>\
              </TargetObjectKeyFormat>"
         ))
     };
-    let grants = "<TargetGrants><Grant><Grantee xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" xsi:type=\"CanonicalUser\">\
-                  <ID>ada</ID><DisplayName>Ada</DisplayName></Grantee><Permission>FULL_CONTROL</Permission></Grant></TargetGrants>";
+    let grants = "<TargetGrants><Grant><Grantee \
+        xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" xsi:type=\"CanonicalUser\">\
+        <ID>ada</ID><DisplayName>Ada</DisplayName></Grantee><Permission>FULL_CONTROL</Permission>\
+        </Grant></TargetGrants>";
     shows::<LoggingConfiguration>(&enabled(to), &enabled(&format!("{to}{simple}")));
     shows::<LoggingConfiguration>(
         &enabled(&format!("{to}{grants}")),
@@ -290,7 +321,8 @@ fn small_documents_are_returned_as_they_were_sent() {
     refused::<RequestPayment>(MALFORMED, "<Payer>Nobody</Payer>");
     comes_back::<PublicAccessBlock>(
         "<BlockPublicAcls>true</BlockPublicAcls><IgnorePublicAcls>false</IgnorePublicAcls>\
-         <BlockPublicPolicy>true</BlockPublicPolicy><RestrictPublicBuckets>false</RestrictPublicBuckets>",
+         <BlockPublicPolicy>true</BlockPublicPolicy>\
+         <RestrictPublicBuckets>false</RestrictPublicBuckets>",
     );
     refused::<PublicAccessBlock>(MALFORMED, "<BlockPublicAcls>yes</BlockPublicAcls>");
     comes_back::<OwnershipControls>("<Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule>");
@@ -328,10 +360,17 @@ fn a_missing_configuration_is_an_error_an_empty_document_or_a_default() {
 
 proptest! {
     #[test]
-    fn no_document_makes_a_reader_panic(text in "(<(/?)(Rule|ID|Filter|And|Tag|Key|Days|Expiration|LoggingEnabled|TagSet)>|[a-z0-9&;-]{0,3}){0,20}") {
-        let _ = parse_config::<LifecycleConfiguration>(document::<LifecycleConfiguration>(&text).as_bytes());
-        let _ = parse_config::<LoggingConfiguration>(document::<LoggingConfiguration>(&text).as_bytes());
+    fn no_document_makes_a_reader_panic(text in "(<(/?)(Rule|ID|Filter|And|Tag|Key|Days|Expiration|\
+        LoggingEnabled|TagSet)>|[a-z0-9&;-]{0,3}){0,20}") {
+        let _ = parse_config::<LifecycleConfiguration>(
+            document::<LifecycleConfiguration>(&text).as_bytes(),
+        );
+        let _ = parse_config::<LoggingConfiguration>(
+            document::<LoggingConfiguration>(&text).as_bytes(),
+        );
         let _ = parse_config::<BucketTags>(document::<BucketTags>(&text).as_bytes());
-        let _ = parse_config::<WebsiteConfiguration>(document::<WebsiteConfiguration>(&text).as_bytes());
+        let _ = parse_config::<WebsiteConfiguration>(
+            document::<WebsiteConfiguration>(&text).as_bytes(),
+        );
     }
 }

@@ -40,7 +40,8 @@ impl ConfigXml for WebsiteConfiguration {
             }))),
             (None, None) => Err(S3Error::with_message(
                 S3ErrorCode::InvalidArgument,
-                "A value for IndexDocument Suffix must be provided if RedirectAllRequestsTo is empty",
+                "A value for IndexDocument Suffix must be provided if RedirectAllRequestsTo is \
+                 empty",
             )),
         }
     }

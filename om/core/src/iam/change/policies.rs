@@ -91,7 +91,8 @@ impl ChangeContext<'_> {
     ) -> ApplyResult<IamValue, IamError> {
         let policy = self.attachable(&arn)?;
         if *holder == Holder::Account && matches!(policy, Managed::Own(_)) {
-            let why = "only built-in policies can be attached to an account, because the account could change its own policies";
+            let why = "only built-in policies can be attached to an account, because the account \
+                could change its own policies";
             return Err(IamError::new(IamErrorCode::InvalidInput, why).into());
         }
         let arn = self.written_arn(arn)?;
@@ -225,7 +226,8 @@ impl ChangeContext<'_> {
         }
         if row.versions.len() > 1 {
             return Err(conflict(
-                "This policy has more than one version. Before you delete a policy, you must delete the policy's versions.",
+                "This policy has more than one version. Before you delete a policy, you must \
+                 delete the policy's versions.",
             ));
         }
         self.tables.delete(POLICIES, &named(&self.account.id, &row.name));

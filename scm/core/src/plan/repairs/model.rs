@@ -31,7 +31,8 @@ enum Event {
 fn events() -> impl Strategy<Value = (u64, Vec<Event>)> {
     let datanode = 1..=5u64;
     let event = prop_oneof![
-        4 => (datanode.clone(), 0..BLOCKS).prop_map(|(datanode, block)| Event::Damage(datanode, block)),
+        4 => (datanode.clone(), 0..BLOCKS)
+            .prop_map(|(datanode, block)| Event::Damage(datanode, block)),
         1 => datanode.clone().prop_map(Event::Die),
         2 => datanode.prop_map(Event::Return),
         4 => Just(Event::Pass),
@@ -192,10 +193,16 @@ impl Model {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 300, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: 300,
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
 
     #[test]
-    fn no_good_block_is_lost_and_each_one_gets_all_its_copies_back((datanodes, events) in events()) {
+    fn no_good_block_is_lost_and_each_one_gets_all_its_copies_back(
+        (datanodes, events) in events(),
+    ) {
         let mut model = Model::new(datanodes);
         for event in &events {
             model.happen(event, datanodes);
@@ -207,7 +214,12 @@ proptest! {
         }
         let living = datanodes as usize - model.dead.len();
         for block in good {
-            prop_assert!(model.copies(block, 0) >= COPIES.min(living), "block {} has {} copies", block, model.copies(block, 0));
+            prop_assert!(
+                model.copies(block, 0) >= COPIES.min(living),
+                "block {} has {} copies",
+                block,
+                model.copies(block, 0)
+            );
         }
     }
 }

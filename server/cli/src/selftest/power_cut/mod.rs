@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use runtime::{Clock, Entropy, SystemClock, SystemEntropy};
 
-use self::records::{Found, KEPT, Recorder};
+use self::records::{KEPT, Recorder, StoredRecords};
 use super::report::Finding;
 use super::show;
 
@@ -53,7 +53,7 @@ impl PowerCut {
     /// Evaluates the records of an earlier run. Returns `None` if there are none.
     pub(super) fn verify(folder: &Path, last_seen: Option<u64>) -> Option<Self> {
         match records::read(folder) {
-            Ok(Some(found)) => Some(judge(&found, SystemClock.boot(), last_seen)),
+            Ok(Some(found)) => Some(evaluate(&found, SystemClock.boot(), last_seen)),
             Ok(None) => last_seen.map(|_| Self::NoRecords),
             Err(error) => Some(Self::Failed(format!("the records cannot be read: {error}"))),
         }
@@ -73,8 +73,8 @@ impl PowerCut {
     pub(super) fn finding(&self, data: &Path) -> Finding {
         let again = format!("`trioxide selftest --data {}", data.display());
         let how = format!(
-            "Run {again} --minutes 5` in an SSH session from another machine, and pull the plug when \
-             it tells you to."
+            "Run {again} --minutes 5` in an SSH session from another machine, and pull the plug \
+             when it tells you to."
         );
         match self {
             Self::NotTested => Finding::untested(TOPIC, "not tested yet", how),
@@ -121,7 +121,7 @@ impl PowerCut {
 }
 
 /// Decides whether the disk has all records that were acknowledged.
-fn judge(found: &Found, boot: u64, last_seen: Option<u64>) -> PowerCut {
+fn evaluate(found: &StoredRecords, boot: u64, last_seen: Option<u64>) -> PowerCut {
     let last = |numbers: &BTreeSet<u64>| numbers.last().copied().unwrap_or(0);
     let highest = last(&found.log).max(last(&found.data));
     // A record is written only after all earlier ones have been acknowledged.
@@ -174,47 +174,53 @@ mod tests {
     const BOOT: u64 = 1;
     const NEXT_BOOT: u64 = 2;
 
-    fn found(log: std::ops::RangeInclusive<u64>, data: std::ops::RangeInclusive<u64>) -> Found {
-        Found { boot: BOOT, log: log.collect(), data: data.collect() }
+    fn found(
+        log: std::ops::RangeInclusive<u64>,
+        data: std::ops::RangeInclusive<u64>,
+    ) -> StoredRecords {
+        StoredRecords { boot: BOOT, log: log.collect(), data: data.collect() }
     }
 
     #[test]
     fn records_that_the_user_has_seen_must_be_on_the_disk() {
         let found = found(1..=100, 1..=100);
-        let judge = |last_seen| judge(&found, NEXT_BOOT, last_seen);
-        assert_eq!(judge(None), PowerCut::Unconfirmed { last: 100 });
-        assert_eq!(judge(Some(98)), PowerCut::Survived { last_seen: 98 });
-        assert_eq!(judge(Some(100)), PowerCut::Survived { last_seen: 100 });
-        assert_eq!(judge(Some(101)), PowerCut::Lost { missing: 101, confirmed: 101 });
-        assert_eq!(judge(Some(u64::MAX)), PowerCut::Lost { missing: 101, confirmed: u64::MAX });
+        let evaluate = |last_seen| evaluate(&found, NEXT_BOOT, last_seen);
+        assert_eq!(evaluate(None), PowerCut::Unconfirmed { last: 100 });
+        assert_eq!(evaluate(Some(98)), PowerCut::Survived { last_seen: 98 });
+        assert_eq!(evaluate(Some(100)), PowerCut::Survived { last_seen: 100 });
+        assert_eq!(evaluate(Some(101)), PowerCut::Lost { missing: 101, confirmed: 101 });
+        assert_eq!(evaluate(Some(u64::MAX)), PowerCut::Lost { missing: 101, confirmed: u64::MAX });
     }
 
     #[test]
     fn only_the_last_record_may_be_incomplete() {
-        let in_flight = judge(&found(1..=101, 1..=100), NEXT_BOOT, Some(100));
+        let in_flight = evaluate(&found(1..=101, 1..=100), NEXT_BOOT, Some(100));
         assert_eq!(in_flight, PowerCut::Survived { last_seen: 100 });
         let lost = PowerCut::Lost { missing: 100, confirmed: 100 };
-        assert_eq!(judge(&found(1..=101, 1..=99), NEXT_BOOT, None), lost);
-        assert_eq!(judge(&found(1..=99, 1..=101), NEXT_BOOT, None), lost);
+        assert_eq!(evaluate(&found(1..=101, 1..=99), NEXT_BOOT, None), lost);
+        assert_eq!(evaluate(&found(1..=99, 1..=101), NEXT_BOOT, None), lost);
         let mut gap = found(1..=101, 1..=101);
         gap.log.remove(&50);
         let lost = PowerCut::Lost { missing: 50, confirmed: 100 };
-        assert_eq!(judge(&gap, BOOT, None), lost, "even without a restart");
+        assert_eq!(evaluate(&gap, BOOT, None), lost, "even without a restart");
     }
 
     #[test]
     fn records_that_were_replaced_by_newer_ones_are_not_missing() {
         let found = found(5_000..=6_023, 5_120..=6_023);
-        assert_eq!(judge(&found, NEXT_BOOT, Some(6_020)), PowerCut::Survived { last_seen: 6_020 });
+        assert_eq!(
+            evaluate(&found, NEXT_BOOT, Some(6_020)),
+            PowerCut::Survived { last_seen: 6_020 }
+        );
     }
 
     #[test]
     fn a_test_without_a_restart_or_without_records_proves_nothing() {
-        assert_eq!(judge(&found(1..=9, 1..=9), BOOT, Some(9)), PowerCut::NoRestart);
-        let nothing = Found { boot: BOOT, ..Found::default() };
-        assert_eq!(judge(&nothing, NEXT_BOOT, None), PowerCut::Unconfirmed { last: 0 });
+        assert_eq!(evaluate(&found(1..=9, 1..=9), BOOT, Some(9)), PowerCut::NoRestart);
+        let nothing = StoredRecords { boot: BOOT, ..StoredRecords::default() };
+        assert_eq!(evaluate(&nothing, NEXT_BOOT, None), PowerCut::Unconfirmed { last: 0 });
         let lost = PowerCut::Lost { missing: 1, confirmed: 7 };
-        assert_eq!(judge(&nothing, NEXT_BOOT, Some(7)), lost);
+        assert_eq!(evaluate(&nothing, NEXT_BOOT, Some(7)), lost);
         let empty = tempfile::tempdir().expect("a directory");
         assert_eq!(PowerCut::verify(empty.path(), None), None);
         assert_eq!(PowerCut::verify(empty.path(), Some(7)), Some(PowerCut::NoRecords));

@@ -45,12 +45,9 @@ impl Recorder {
         log.write_all_at(&vec![0; LOG_SLOTS as usize * PAGE], 0)?;
         log.sync_all()?;
         let data = next_file(folder, 0)?;
-        let temporary = folder.join("test.tmp");
-        let test = create(&temporary)?;
-        test.write_all_at(format!("{salt:016x} {boot:016x}\n").as_bytes(), 0)?;
-        test.sync_all()?;
-        fs::rename(&temporary, folder.join(TEST))?;
-        for changed in folder.ancestors().take(3) {
+        let test = format!("{salt:016x} {boot:016x}\n");
+        server_config::write_durably(&folder.join(TEST), test.as_bytes())?;
+        for changed in folder.ancestors().skip(1).take(2) {
             sync_folder(changed)?;
         }
         Ok(Self { folder: folder.to_owned(), salt, log, data, next: 1 })
@@ -110,7 +107,7 @@ fn encode(salt: u64, number: u64) -> Vec<u8> {
 
 /// Records that were found on the disk.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Found {
+pub(super) struct StoredRecords {
     /// Kernel boot id at the time that the records were written.
     pub(super) boot: u64,
     pub(super) log: BTreeSet<u64>,
@@ -118,7 +115,7 @@ pub(super) struct Found {
 }
 
 /// Reads the records. Returns `None` if no test was started in `folder`.
-pub(super) fn read(folder: &Path) -> io::Result<Option<Found>> {
+pub(super) fn read(folder: &Path) -> io::Result<Option<StoredRecords>> {
     let text = match fs::read_to_string(folder.join(TEST)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         text => text?,
@@ -127,7 +124,7 @@ pub(super) fn read(folder: &Path) -> io::Result<Option<Found>> {
     let (Some(Ok(salt)), Some(Ok(boot))) = (words.next(), words.next()) else {
         return Err(io::Error::other("the file `test` is damaged"));
     };
-    let mut found = Found { boot, ..Found::default() };
+    let mut found = StoredRecords { boot, ..StoredRecords::default() };
     for entry in fs::read_dir(folder)? {
         let name = entry?.file_name().to_string_lossy().into_owned();
         if name == LOG {

@@ -1,18 +1,18 @@
-//! Facts about a request, and the condition keys that policies use for them.
+//! Properties of a request, and the condition keys that policies use for them.
 
 use std::net::IpAddr;
 
 use om_core::rows::{BucketRow, KeyRow, NativeAcl};
-use om_policy::{Caller, Context, Fact, KeyName, parse_date};
+use om_policy::{Caller, Context, ContextValue, KeyName, parse_date};
 use om_types::AuthType;
 use types::{AclRequest, Millis, ObjectKey, Timestamp};
 
 use super::Identity;
 
-/// Facts about a request that do not depend on its target. The requester is not included: it is an
-/// [`Identity`].
+/// Properties of a request that do not depend on its target. The requester is not included: it is
+/// an [`Identity`].
 #[derive(Debug, Clone, Default)]
-pub struct RequestFacts<'a> {
+pub struct RequestProperties<'a> {
     pub now: Timestamp,
     /// Address of the client, if the gateway can determine it.
     pub source: Option<IpAddr>,
@@ -40,7 +40,7 @@ pub struct RequestFacts<'a> {
     /// Native ACL of the volume, if the request targets a volume instead of a bucket.
     pub volume: Option<&'a NativeAcl>,
     /// Condition keys from the body of the request.
-    pub more: Vec<(KeyName, Fact<'a>)>,
+    pub more: Vec<(KeyName, ContextValue<'a>)>,
 }
 
 /// Headers that policies can use as condition keys. The gateway passes these on to the OM.
@@ -83,7 +83,7 @@ fn value<'a>(pairs: &'a [(String, String)], name: &str) -> Option<&'a str> {
     pairs.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
 }
 
-impl RequestFacts<'_> {
+impl RequestProperties<'_> {
     pub(super) fn header(&self, name: &str) -> Option<&str> {
         value(self.headers, name)
     }
@@ -99,7 +99,7 @@ impl RequestFacts<'_> {
         const DAY: i64 = 86_400_000;
         let said = self.more.iter().find(|(name, _)| *name == KeyName::ObjectLockRetainUntilDate);
         let until = match said {
-            Some((_, Fact::Time(until))) => i64::try_from(until.0).ok(),
+            Some((_, ContextValue::Time(until))) => i64::try_from(until.0).ok(),
             _ => self.header("x-amz-object-lock-retain-until-date").and_then(parse_date),
         };
         let left = until?.saturating_sub(i64::try_from(self.now.0).ok()?);
@@ -151,8 +151,8 @@ impl RequestFacts<'_> {
                 self.tags.iter().map(|(key, _)| key.as_str()),
             );
         }
-        for (name, fact) in &self.more {
-            context.set(*name, fact.clone());
+        for (name, context_value) in &self.more {
+            context.set(*name, context_value.clone());
         }
         context.set_some(KeyName::ObjectLockRemainingRetentionDays, self.days_to_retain());
         if let Some(object) = object {
