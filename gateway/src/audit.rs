@@ -107,7 +107,8 @@ impl AuditSink for AuditLog {
     fn record(&self, line: String) {
         let length = line.len();
         let waiting = self.waiting_bytes.fetch_add(length, Ordering::AcqRel);
-        if waiting + length > MAX_WAITING_BYTES || self.entries.try_send(Message::Line(line)).is_err()
+        if waiting + length > MAX_WAITING_BYTES
+            || self.entries.try_send(Message::Line(line)).is_err()
         {
             self.waiting_bytes.fetch_sub(length, Ordering::AcqRel);
             self.losses.add(1, "lines arrived faster than they could be written");
@@ -151,7 +152,10 @@ impl Losses {
         let ago = now.saturating_duration_since(last);
         (ago < REPORT_LOSS_FOR).then(|| {
             let ago = ago.as_secs();
-            format!("the audit log is incomplete: {lines} lines lost since startup, the last {ago} s ago: {cause}")
+            format!(
+                "the audit log is incomplete: {lines} lines lost since startup, \
+                 the last {ago} s ago: {cause}"
+            )
         })
     }
 }
@@ -205,7 +209,7 @@ impl Output {
         if let Err(error) = self.follow_rotation()
             && !self.is_failing
         {
-            error!(%error, "cannot open the new audit log after a rotation, writing to the old one");
+            error!(%error, "cannot reopen the rotated audit log, writing to the old file");
         }
         if self.is_torn {
             self.write_some(b"\n").map_err(|error| lost(0, error))?;
@@ -355,19 +359,9 @@ fn cut<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S::Error> {
 }
 
 fn cut_to<S: Serializer>(max: usize, text: &str, serializer: S) -> Result<S::Ok, S::Error> {
-    let escaped = |c: char| match c {
-        '"' | '\\' | '\n' | '\r' | '\t' | '\u{8}' | '\u{c}' => 2,
-        '\0'..'\u{20}' => 6,
-        _ => c.len_utf8(),
-    };
-    let mut length = 0;
-    let end = text.char_indices().find(|(_, c)| {
-        length += escaped(*c);
-        length > max
-    });
-    match end {
-        Some((at, _)) => serializer.collect_str(&format_args!("{}…", &text[..at])),
-        None => serializer.serialize_str(text),
+    match shortened(text, max) {
+        start if start.len() < text.len() => serializer.collect_str(&format_args!("{start}…")),
+        whole => serializer.serialize_str(whole),
     }
 }
 

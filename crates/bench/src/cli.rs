@@ -27,7 +27,8 @@ pub(crate) struct Cli {
 #[derive(Debug, Args)]
 pub(crate) struct TargetArgs {
     /// Starts a server from this `trioxide` binary for the measurement
-    #[arg(long, value_name = "BINARY", conflicts_with_all = ["endpoint", "server_pid"], global = true)]
+    #[arg(long, value_name = "BINARY", global = true)]
+    #[arg(conflicts_with_all = ["endpoint", "server_pid"])]
     pub(crate) server: Option<PathBuf>,
     /// Data directory for a server started by --server. It is removed afterwards. Use a directory
     /// on a real disk, because fsync does nothing on tmpfs

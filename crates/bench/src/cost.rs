@@ -278,7 +278,8 @@ mod tests {
 
     #[test]
     fn counters_are_read_with_and_without_labels() {
-        let text = "# TYPE raft_wal_syncs counter\nraft_wal_syncs{disk=\"a b\"} 7\nraft_wal_syncs 3\n\nup 1\nbroken\n";
+        let text = "# TYPE raft_wal_syncs counter\nraft_wal_syncs{disk=\"a b\"} 7\n\
+                    raft_wal_syncs 3\n\nup 1\nbroken\n";
         let counters: Vec<_> = parse_counters(text).collect();
         let named = |name: &str, value| (name.to_owned(), value);
         assert_eq!(
@@ -297,7 +298,8 @@ mod tests {
 
     #[test]
     fn an_interrupted_sync_is_counted_once() {
-        let log = "10 fdatasync(7 <unfinished ...>\n11 fsync(8) = 0\n10 <... fdatasync resumed>) = 0\n10 fdatasync(7) = 0\n";
+        let log = "10 fdatasync(7 <unfinished ...>\n11 fsync(8) = 0\n\
+                   10 <... fdatasync resumed>) = 0\n10 fdatasync(7) = 0\n";
         assert_eq!(count_syncs(log), 3);
     }
 }

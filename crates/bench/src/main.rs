@@ -53,8 +53,9 @@ async fn run(cli: Cli) -> Result<(), BenchError> {
     let bench = Bench::new(&cli, launched.as_ref())?;
     let form = if cli.json { Form::Json } else { Form::Text };
     let mut report = Report::new(bench.describe(), form);
+    let command = cli.command.unwrap_or(Command::Suite(cli.suite));
     let outcome = tokio::select! {
-        outcome = scenario::run(&bench, cli.command.unwrap_or(Command::Suite(cli.suite)), &mut report) => outcome,
+        outcome = scenario::run(&bench, command, &mut report) => outcome,
         _ = tokio::signal::ctrl_c() => Err(BenchError::Interrupted),
     };
     if let Some(launched) = launched {

@@ -99,8 +99,8 @@ impl Report {
 }
 
 impl Row {
-    const HEADER: &str = "scenario                       clients requests      /s     MB/s   p50 ms   p99 ms   max ms  \
-                          cpu s/1000  syncs/1000  rss MiB  peak MiB";
+    const HEADER: &str = "scenario                       clients requests      /s     MB/s   \
+        p50 ms   p99 ms   max ms  cpu s/1000  syncs/1000  rss MiB  peak MiB";
 
     pub(crate) fn new(scenario: impl Into<String>, clients: usize, outcome: &Outcome) -> Self {
         let requests = outcome.latencies.len() as u64;
@@ -145,7 +145,8 @@ impl Row {
             value.map_or("-".to_owned(), |value| format!("{value:.digits$}"))
         };
         let mut line = format!(
-            "{:<30} {:>7} {:>8} {:>7.0} {:>8.1} {:>8.2} {:>8.2} {:>8.2}  {:>10}  {:>10}  {:>7}  {:>8}",
+            "{:<30} {:>7} {:>8} {:>7.0} {:>8.1} {:>8.2} {:>8.2} {:>8.2}  \
+             {:>10}  {:>10}  {:>7}  {:>8}",
             self.scenario,
             self.clients,
             self.requests,

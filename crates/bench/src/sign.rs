@@ -65,7 +65,8 @@ impl Signer {
         let (date, day, region) = (&self.date, &self.day, &self.keys.region);
         const NAMES: &str = "host;x-amz-content-sha256;x-amz-date";
         let canonical = format!(
-            "{method}\n{path}\n{query}\nhost:{host}\nx-amz-content-sha256:{payload_hash}\nx-amz-date:{date}\n\n{NAMES}\n{payload_hash}"
+            "{method}\n{path}\n{query}\nhost:{host}\nx-amz-content-sha256:{payload_hash}\n\
+             x-amz-date:{date}\n\n{NAMES}\n{payload_hash}"
         );
         let scope = format!("{day}/{region}/s3/aws4_request");
         let hash = hex::encode(Sha256::digest(canonical.as_bytes()));

@@ -21,7 +21,8 @@ enum HeaderText {
 
 /// Returns the canonical request exactly as specified.
 pub fn canonical_request(head: &RequestHead, signed: &SignedRequest) -> String {
-    String::from_utf8_lossy(&build(head, signed, &canonical_path(head), HeaderText::Raw)).into_owned()
+    String::from_utf8_lossy(&build(head, signed, &canonical_path(head), HeaderText::Raw))
+        .into_owned()
 }
 
 /// Returns all canonical requests that a legitimate client may have signed, without duplicates. The

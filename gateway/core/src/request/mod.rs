@@ -307,7 +307,8 @@ fn hide_keys(headers: &mut HeaderMap) {
     ];
     for name in KEYS {
         if find_name(headers, name).is_some()
-&& let header::Entry::Occupied(mut values) = headers.entry(name) {
+            && let header::Entry::Occupied(mut values) = headers.entry(name)
+        {
             values.iter_mut().for_each(|value| value.set_sensitive(true));
         }
     }

@@ -117,7 +117,8 @@ const MAX_ESCAPE: usize = 8;
 /// them, and unescaped ones would make the document ill-formed.
 fn escape_into(out: &mut String, text: &str) {
     // Most text needs no escaping, so copy its plain prefix in one piece.
-    let is_plain = |byte: &u8| matches!(byte, b' ' | b'!' | b'#'..=b'%' | b'\''..=b';' | b'=' | b'?'..=b'~');
+    let is_plain =
+        |byte: &u8| matches!(byte, b' ' | b'!' | b'#'..=b'%' | b'\''..=b';' | b'=' | b'?'..=b'~');
     let (plain, rest) = text.split_at(text.bytes().take_while(is_plain).count());
     out.push_str(plain);
     for character in rest.chars() {
