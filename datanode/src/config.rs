@@ -1,4 +1,4 @@
-//! Settings of a datanode.
+//! Datanode configuration.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -7,9 +7,9 @@ use types::Endpoint;
 
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// Name for operators. Other components use the id that the SCM assigns.
+    /// Human-readable name. Other components use the id that the SCM assigns.
     pub name: String,
-    /// Data directories, one on each disk.
+    /// Data directories, one per disk.
     pub disks: Vec<PathBuf>,
     /// File that lists the ids of these disks, so that a missing disk is noticed at startup. It
     /// must not be on one of these disks.
@@ -19,7 +19,7 @@ pub struct Config {
     pub data_endpoint: Endpoint,
     /// Address at which other processes reach this process's Raft members.
     pub rpc_endpoint: Endpoint,
-    /// Location of the machine as a path from the root, for example `/rack1`.
+    /// The machine's topology path, for example `/rack1`.
     pub rack: Option<String>,
     /// Space to keep free on each disk, so that deletes remain possible. `None` keeps 5% of the
     /// disk free, but at most 1 GiB.
@@ -28,24 +28,24 @@ pub struct Config {
     /// `disk::ballast`). `None` uses 0.1% of the disk, but at least 64 MiB and at most 1 GiB. Zero
     /// disables the file.
     pub ballast_bytes: Option<u64>,
-    /// Size of the cache for each disk's index.
+    /// Index cache size per disk, in bytes.
     pub index_cache_bytes: usize,
-    /// Maximum number of container files that are open at the same time, capped at a quarter of the
-    /// process's open file limit.
+    /// Maximum number of open container files, capped at a quarter of the process's open file
+    /// limit.
     pub open_files: usize,
     /// Maximum number of concurrent incoming block streams. Each one uses about 2 MiB of memory.
     pub write_streams: usize,
     /// Maximum number of concurrent reads from disk. Each one uses about 1 MiB of memory.
     pub disk_reads: usize,
-    /// Time without data after which a write is aborted, because its sender is probably gone.
+    /// Idle timeout for incoming writes. After this long without data, the sender is presumed gone
+    /// and the write is aborted.
     pub stream_idle: Duration,
-    /// Maximum number of bytes that the scrubber verifies per second on each disk. Zero disables
-    /// the scrubber.
+    /// Per-disk scrub rate limit, in bytes per second. Zero disables the scrubber.
     pub scrub_bytes_per_second: u64,
     /// Minimum duration of a full scrub of a disk. The scrubber slows down if there is little to
     /// verify.
     pub scrub_round: Duration,
-    /// Interval between heartbeats until the SCM sets a different one.
+    /// Heartbeat interval, until the SCM overrides it.
     pub heartbeat_every: Duration,
     /// Maximum number of connections to the data listener.
     pub connections: usize,
@@ -55,8 +55,8 @@ pub struct Config {
 /// missing, or containers that the index lists are missing or truncated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LostData {
-    /// Refuses the disk. Use this policy if the datanode holds the only copy of the data, which an
-    /// operator may still be able to recover.
+    /// Refuses to use the disk. Use this policy if the datanode holds the only copy of the data,
+    /// which an operator may still be able to recover.
     Refuse,
     /// Uses the disk with the data that is left. The SCM restores the lost replicas from other
     /// datanodes.

@@ -54,7 +54,7 @@ pub struct Datanode(Arc<Inner>);
 const CATCH_UP: Duration = Duration::from_secs(30);
 
 impl Datanode {
-    /// Opens the disks, starts the pipelines that are recorded on them, and begins to send
+    /// Opens the disks, starts the pipelines that are recorded on them, and starts sending
     /// heartbeats. The SCM does not have to be reachable yet.
     pub async fn start(config: Config, parts: Parts) -> Result<Arc<Self>, StartError> {
         config.validate()?;
@@ -108,12 +108,13 @@ impl Datanode {
         self.0.store.owner().ok().flatten()
     }
 
-    /// Returns whether this datanode has the keys to check block tokens, and can thus serve blocks.
+    /// Returns whether this datanode has the keys to verify block tokens, and can thus serve
+    /// blocks.
     pub fn is_ready(&self) -> bool {
         self.0.tokens.has_keys()
     }
 
-    /// Returns whether the SCM leader accepted the last heartbeat. The SCM gives new work only to
+    /// Returns whether the SCM leader accepted the last heartbeat. The SCM assigns new work only to
     /// datanodes that send heartbeats.
     pub fn is_heard(&self) -> bool {
         self.0.is_heard.load(Ordering::Acquire)

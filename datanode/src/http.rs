@@ -1,5 +1,5 @@
-//! Data listener: serves [`BlockAccess`] to other processes, in the protocol of
-//! `datanode_api::http`.
+//! Data listener: serves [`BlockAccess`] to other processes, using the `datanode_api::http`
+//! protocol.
 
 use std::convert::Infallible;
 use std::io;
@@ -55,8 +55,8 @@ impl Accept for PlainAccept {
 type Body = UnsyncBoxBody<Bytes, io::Error>;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Maximum time to receive the headers of a request. Headers are short, so a client that takes
-/// longer has probably failed.
+/// Timeout for reading request headers. Headers are short, so a client that takes longer has
+/// probably failed.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(300);
 /// Maximum duration of a call, even if the request asks for more.
 const MAX_CALL: Duration = Duration::from_secs(24 * 3600);
@@ -111,7 +111,7 @@ async fn connection(
     stream.set_nodelay(true).map_err(|error| error.to_string())?;
     let accepted = tokio::time::timeout(HANDSHAKE_TIMEOUT, accept.accept(stream)).await;
     let (io, peer) = accepted
-        .map_err(|_| "the handshake took too long".to_owned())?
+        .map_err(|_| "the handshake timed out".to_owned())?
         .map_err(|error| error.to_string())?;
     let service = service_fn(move |request| {
         let (datanode, peer) = (Arc::clone(&datanode), peer.clone());
@@ -129,7 +129,7 @@ async fn connection(
     connection.as_mut().graceful_shutdown();
     tokio::time::timeout(DRAIN, connection)
         .await
-        .map_err(|_| "calls in flight did not finish in time".to_owned())?
+        .map_err(|_| "in-flight calls did not finish in time".to_owned())?
         .map_err(|error| error.to_string())
 }
 

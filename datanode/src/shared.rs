@@ -1,4 +1,4 @@
-//! State that the operations and the background services of a datanode share.
+//! State shared by a datanode's operations and background services.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -56,8 +56,7 @@ impl fmt::Debug for Inner {
     }
 }
 
-/// Maximum number of containers that are copied at the same time. Each copy can saturate a disk and
-/// a network link.
+/// Maximum number of concurrent container copies. Each copy can saturate a disk and a network link.
 const COPIES: usize = 2;
 
 #[derive(Debug)]
@@ -93,12 +92,12 @@ impl Orders {
     }
 }
 
-/// Replicas that the SCM named as sources for containers that are incomplete on this datanode.
+/// Source replicas supplied by the SCM for each incomplete local container.
 #[derive(Debug, Default)]
 pub(crate) struct Sources(Mutex<BTreeMap<ContainerId, Vec<Replica>>>);
 
 impl Sources {
-    /// Sets the sources of a container, and returns whether they differ from the previous ones.
+    /// Sets a container's sources and returns whether they changed.
     pub(crate) fn set(&self, container: ContainerId, replicas: Vec<Replica>) -> bool {
         let mut sources = self.0.lock();
         let is_new = sources.get(&container) != Some(&replicas);

@@ -22,7 +22,7 @@ use crate::{Config, LostData};
 
 #[derive(Debug)]
 pub(crate) struct Store {
-    /// Disks that could be opened at startup. Some may have failed since then.
+    /// Disks that were opened successfully at startup. Some may have failed since then.
     pub(crate) disks: Vec<Arc<Disk>>,
     /// Configured disks that could not be opened, with the reason.
     pub(crate) unusable: Vec<(PathBuf, String)>,
@@ -117,8 +117,7 @@ impl Store {
         self.containers().into_iter().filter(|container| container.pipeline() == pipeline).collect()
     }
 
-    /// Returns the container, and creates it if it does not exist. Blocks the calling thread while
-    /// it creates the container.
+    /// Returns the container, creating it if necessary. Creation blocks the calling thread.
     pub(crate) fn get_or_create(
         &self,
         disk: &Arc<Disk>,
@@ -145,7 +144,7 @@ impl Store {
         Ok(made)
     }
 
-    /// Adds a container that was copied as a whole. `adopt` puts its file and its rows in place.
+    /// Adds a fully copied container. `adopt` puts its file and its rows in place.
     pub(crate) fn adopt(
         &self,
         container: ContainerId,
@@ -207,12 +206,10 @@ impl Store {
         found.lock_rows().mark_gone();
         let path = disk.container_path(container);
         let doomed = doomed_path(&path);
-        unprotect(&path).map_err(|error| disk.fails("removing a container's file", &error))?;
+        unprotect(&path).map_err(|error| disk.fails("removing a container file", &error))?;
         match fs::rename(&path, &doomed) {
             Err(error) if error.kind() == io::ErrorKind::NotFound && doomed.exists() => {}
-            renamed => {
-                renamed.map_err(|error| disk.fails("renaming a container's file", &error))?
-            }
+            renamed => renamed.map_err(|error| disk.fails("renaming a container file", &error))?,
         }
         disk.sync_containers_dir()?;
         {
@@ -223,7 +220,7 @@ impl Store {
         self.containers.write().remove(&container);
         disk.dirty.lock().remove(&container);
         fs::remove_file(&doomed)
-            .map_err(|error| disk.fails("removing a container's file", &error))?;
+            .map_err(|error| disk.fails("removing a container file", &error))?;
         info!(%container, "removed container");
         Ok(())
     }
@@ -326,8 +323,8 @@ fn open_disk(
 /// Adds a container that was found on a disk.
 ///
 /// While a disk is missing, its containers may be copied to another disk of this datanode. If the
-/// disk comes back, the datanode uses the more complete of the two replicas. The file of the other
-/// one is kept as a spare.
+/// disk comes back, the datanode uses the more complete of the two replicas. The other replica's
+/// file is kept as a spare.
 fn add(containers: &mut BTreeMap<ContainerId, Arc<Container>>, found: Arc<Container>) {
     let fullness = |container: &Container| {
         let row = container.row();
@@ -355,8 +352,8 @@ fn add(containers: &mut BTreeMap<ContainerId, Arc<Container>>, found: Arc<Contai
         ignored = %ignored.disk.root.display(),
         "found two replicas of a container, using the more complete one"
     );
-    // Remove the ignored replica from its disk's list of changed containers. A flush looks up the
-    // containers in this list by id, so it would find the active replica instead.
+    // Remove the ignored replica from its disk's dirty list. A flush looks up the containers in
+    // this list by id, so it would find the active replica instead.
     ignored.disk.dirty.lock().remove(&ignored.id);
     containers.insert(used.id, used);
 }
@@ -365,13 +362,13 @@ fn doomed_path(path: &Path) -> PathBuf {
     path.with_extension("deleted")
 }
 
-/// Matches the files in the directory with the rows of the index.
+/// Reconciles the files in the directory with the index rows.
 fn open_containers(
     disk: &Arc<Disk>,
     lost_data: LostData,
 ) -> Result<Vec<Arc<Container>>, DiskError> {
     let combined = combine(&disk.root.join("containers"))
-        .map_err(|error| disk.fails("restoring a container's file", &error))?;
+        .map_err(|error| disk.fails("restoring a container file", &error))?;
     let mut rows = disk.index.containers().map_err(|fault| disk.fault(fault))?;
     let mut leftovers = Vec::new();
     let mut found = Vec::new();
@@ -420,7 +417,7 @@ fn open_containers(
     Ok(found)
 }
 
-/// Removes what is left of interrupted copies and removals: their files, and the rows of containers
+/// Cleans up after interrupted copies and removals: deletes their files, and the rows of containers
 /// that have no other file.
 fn remove_leftovers(
     disk: &Disk,
@@ -496,7 +493,7 @@ fn open_container(
             );
             let aside = path.with_extension("unreadable");
             fs::rename(&path, &aside)
-                .map_err(|error| disk.fails("renaming a container's file", &error))?;
+                .map_err(|error| disk.fails("renaming a container file", &error))?;
         }
     }
     Ok(opened)

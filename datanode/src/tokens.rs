@@ -1,4 +1,4 @@
-//! Checks block tokens. Every access to a block requires one, even from within the same process.
+//! Verifies block tokens. Every access to a block requires one, even from within the same process.
 
 use std::fmt;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ impl fmt::Debug for TokenVerifier {
     }
 }
 
-/// Reason for refusing a token. The caller is not told any details.
+/// Reason for rejecting a token. Details are not disclosed to the caller.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Refused {
     Denied,
@@ -46,7 +46,7 @@ impl TokenVerifier {
         !self.keys.read().keys.is_empty()
     }
 
-    /// Returns the kind of access that a token is for, or `None` if the token is not valid.
+    /// Returns the kind of access that a token grants, or `None` if the token is not valid.
     pub(crate) fn access_of(&self, sealed: &Bytes) -> Option<Access> {
         self.keys.read().open(sealed, self.clock.now()).ok().map(|token| token.access)
     }
@@ -72,8 +72,7 @@ impl TokenVerifier {
         })
     }
 
-    /// Creates a token with which this datanode fetches a replica from a peer. Returns `None` if
-    /// there is no key yet.
+    /// Creates a token for fetching a replica from a peer. Returns `None` if there is no key yet.
     pub(crate) fn seal_read(&self, target: Target, length: u64, caller: &str) -> Option<Bytes> {
         let now = self.clock.now();
         let keys = self.keys.read();

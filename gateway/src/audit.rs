@@ -1,7 +1,7 @@
 //! Audit log: writes one line of JSON for every request, once its response has been sent or
 //! aborted.
 //!
-//! A line says who made the request, what was requested, and what the outcome was. For
+//! Each line records who made the request, what was requested, and what the outcome was. For
 //! administrative changes, it also has the parameters that identify the change
 //! ([`AuditParameters`]). Nothing else from the body or the query is logged, because the query of a
 //! presigned URL contains its signature. The user agent is the only header that is logged. JSON
@@ -53,8 +53,8 @@ pub trait AuditSink: Send + Sync + fmt::Debug {
 const MAX_WAITING_LINES: usize = 32_768;
 /// Maximum size of the queue, in bytes. A typical line is 400 bytes long.
 const MAX_WAITING_BYTES: usize = 8 << 20;
-/// Pause of the writer after it has emptied the queue. Lines that arrive during the pause do not
-/// wake the writer's thread, and share one write.
+/// How long the writer sleeps after draining the queue. Lines that arrive in the meantime do not
+/// wake the writer thread and are batched into one write.
 const BATCH_INTERVAL: Duration = Duration::from_millis(10);
 /// Size at which a batch of lines is written.
 const BATCH_BYTES: usize = 64 << 10;
@@ -62,8 +62,8 @@ const FLUSH_WITHIN: Duration = Duration::from_secs(5);
 /// How long `trioxide admin status` keeps reporting lost lines after the last loss.
 const REPORT_LOSS_FOR: Duration = Duration::from_secs(3600);
 
-/// Writes to standard output or to a file. A separate thread does this, so that a slow disk or
-/// reader does not delay requests.
+/// Writes to standard output or to a file. Writes happen on a dedicated thread, so that a slow disk
+/// or reader does not delay requests.
 #[derive(Debug)]
 pub struct AuditLog {
     entries: SyncSender<Message>,
@@ -128,7 +128,7 @@ impl AuditSink for AuditLog {
     }
 }
 
-/// Lines that were not written.
+/// Tracks lines that could not be written.
 #[derive(Debug, Default)]
 struct Losses(Mutex<Option<Loss>>);
 
@@ -173,7 +173,7 @@ fn open(path: &Path) -> io::Result<File> {
     OpenOptions::new().append(true).create(true).mode(0o600).open(path)
 }
 
-/// Returns whether the open file is still at this path. After a rotation, it is not.
+/// Returns whether `path` still refers to the open file, that is, the file has not been rotated.
 fn is_at(file: &File, path: &Path) -> bool {
     let identity = |metadata: std::fs::Metadata| (metadata.dev(), metadata.ino());
     match (file.metadata(), std::fs::metadata(path)) {
@@ -264,7 +264,7 @@ fn write_all(
         match output.write(&batch) {
             Ok(()) if output.is_failing && !batch.is_empty() => {
                 output.is_failing = false;
-                info!("the audit log can be written again");
+                info!("audit log writes have resumed");
             }
             Ok(()) => {}
             Err((lines, error)) => {
@@ -274,7 +274,7 @@ fn write_all(
                     error!(
                         %error,
                         lines,
-                        "cannot write the audit log, lines are lost until writing works again"
+                        "cannot write the audit log, dropping lines until writes succeed"
                     );
                 }
             }
@@ -296,7 +296,7 @@ impl AuditSink for NoAudit {
     fn record(&self, _: String) {}
 }
 
-/// Content of a line in the audit log.
+/// A single audit log line.
 ///
 /// Unauthenticated clients control the values of some fields. These fields are truncated.
 #[derive(Debug, Clone, Default, Serialize)]
@@ -308,8 +308,8 @@ pub struct AuditRecord {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub proxy: Option<String>,
     pub access_key: Option<String>,
-    /// Access key that a request with a wrong signature claimed. The client has not proved that it
-    /// knows the secret.
+    /// Access key claimed by a request whose signature did not match. The client has not proved
+    /// that it knows the secret.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[serde(serialize_with = "cut_if_any")]
     pub claimed_access_key: Option<String>,
@@ -320,7 +320,7 @@ pub struct AuditRecord {
     pub bucket: Option<String>,
     #[serde(serialize_with = "cut_key")]
     pub key: Option<String>,
-    /// Path of an administrative request, which says what the request changes.
+    /// Path of an admin request, which identifies what is being changed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[serde(serialize_with = "cut_if_any")]
     pub path: Option<String>,
@@ -331,7 +331,7 @@ pub struct AuditRecord {
     pub error: Option<&'static str>,
     pub bytes_in: u64,
     pub bytes_out: u64,
-    /// Whether the response ended before it was complete.
+    /// Whether the response was cut short.
     pub aborted: bool,
     pub milliseconds: u64,
     #[serde(serialize_with = "cut_if_any")]

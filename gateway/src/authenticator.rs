@@ -42,10 +42,10 @@ use crate::wrong_signatures::WrongSignatures;
 const MAX_CACHED_KEYS: usize = 10_000;
 /// Minimum age of a cached key before the gateway fetches it again. If a signature does not match
 /// the cached key, the gateway tries a fresh one, because the secret may have changed. This limit
-/// keeps wrong signatures from putting load on the OM.
+/// keeps bad signatures from overloading the OM.
 const REFRESH_EVERY: Millis = Millis(1000);
 
-/// Regions that IAM and STS requests may name in addition to the configured one. All others are
+/// Regions that IAM and STS requests may sign for in addition to the configured one. All others are
 /// rejected, because each region needs its own signing keys, and made-up regions would fill the
 /// cache.
 const REGIONS_OF_IAM: [&str; 3] = ["", "us-east-1", "aws-global"];
@@ -65,12 +65,12 @@ pub(crate) struct Authentication {
     /// Data for verifying the signatures of a body's chunks. `None` for unsigned requests, and for
     /// Signature Version 2, which does not sign chunks.
     pub(crate) verified: Option<Verified>,
-    /// Default volume for buckets that the request names without a volume. `None` means `s3v`.
+    /// Default volume for unqualified bucket names. `None` means `s3v`.
     pub(crate) home: Option<VolumeName>,
 }
 
 impl Authentication {
-    /// Returns the authentication of an unsigned request.
+    /// Returns the authentication result for an unsigned request.
     pub(crate) fn anonymous_requester() -> Self {
         Self {
             by: Requester::anonymous(),
@@ -86,7 +86,7 @@ impl Authentication {
     }
 }
 
-/// Signer of a request to a listener other than the S3 listener.
+/// Signer of a request on a non-S3 listener.
 #[derive(Debug, Clone)]
 pub struct Signer {
     pub by: Requester,
@@ -151,8 +151,8 @@ pub fn is_body_of(headers: &HeaderMap, body: &[u8]) -> bool {
         .is_some_and(|signed| signed.as_bytes().ct_eq(hash.as_bytes()).into())
 }
 
-/// Returns the access key that a request with a rejected signature claimed, if it could be read.
-/// The client has not proved that it knows the secret.
+/// Returns the access key claimed by a rejected request, if it could be parsed. The client has not
+/// proved that it knows the secret.
 pub fn claimed_access_key(refused: &S3Error) -> Option<String> {
     /// Maximum length of the returned string. Real access keys are shorter.
     const MAX_BYTES: usize = 128;
@@ -177,13 +177,13 @@ impl Authenticator {
         }
     }
 
-    /// Delays the response to a wrong signature if there have been many from this address.
+    /// Delays the response to a bad signature if this address has sent too many.
     pub async fn delay_refusal(&self, from: Option<IpAddr>, error: &S3Error) {
         self.wrong.delay(from, error).await;
     }
 
-    /// Waits until the client may learn the result of a signature check, which limits the rate of
-    /// guesses. `error` is `None` for a correct signature.
+    /// Rate-limits guessing by delaying the result of a signature check. `error` is `None` for a
+    /// valid signature.
     pub(crate) async fn take_turn(
         &self,
         from: Option<IpAddr>,
@@ -193,10 +193,9 @@ impl Authenticator {
         self.wrong.take_turn(from, access_key, error, self.clock.steady()).await;
     }
 
-    /// Returns the signer of a request to a listener other than the S3 listener. Accepts only
-    /// requests that are signed in the `Authorization` header. The path is not parsed for a bucket.
-    /// This method does not verify the body: a caller that reads the body must verify it with
-    /// [`is_body_of`].
+    /// Returns the signer of a request on a non-S3 listener. Accepts only requests that are signed
+    /// in the `Authorization` header. The path is not parsed for a bucket. This method does not
+    /// verify the body: a caller that reads the body must verify it with [`is_body_of`].
     pub async fn signer(
         &self,
         method: &Method,
@@ -325,10 +324,10 @@ impl Authenticator {
         })
     }
 
-    /// Stores the string that the gateway computed for a request with a wrong signature, so that an
-    /// administrator can compare it with the string that the client signed. The comparison shows
-    /// whether a proxy changed the host, the port or the path. The string is taken from the error
-    /// response, which omits everything that only the signer may see.
+    /// Stores the string that the gateway computed for a request whose signature did not match, so
+    /// that an administrator can compare it with the string that the client signed. The comparison
+    /// shows whether a proxy changed the host, the port or the path. The string is taken from the
+    /// error response, which omits everything that only the signer may see.
     fn note_mismatch(&self, error: &S3Error, text: (&str, &str), request: RequestId) {
         self.note_mismatch_with_cause(error, text, request, None);
     }
@@ -433,8 +432,8 @@ impl Authenticator {
         }
     }
 
-    /// Returns the error for a request whose authentication failed. If the client has sent many
-    /// wrong signatures, the error is delayed.
+    /// Returns the error for a request whose authentication failed. If the client has sent many bad
+    /// signatures, the error is delayed.
     ///
     /// `attribute` is called with the home volume of the claimed access key. Without the volume,
     /// the request could end up in the access log of another tenant's bucket with the same name.
@@ -484,8 +483,8 @@ impl Authenticator {
         Some(home)
     }
 
-    /// Removes the cached signing keys of an access key after the OM has reported that the access
-    /// key or its secret has changed.
+    /// Evicts an access key's cached signing keys after the OM reports that the key or its secret
+    /// has changed.
     pub(crate) fn forget(&self, access_key: &AccessKeyId) {
         self.cached.retain(|(key, _), _| *key != access_key.0);
     }

@@ -26,7 +26,7 @@ pub struct Config {
     /// Domains for websites, where each bucket is a subdomain. On any other host, the whole host
     /// name is the bucket's name.
     pub website_domains: Vec<String>,
-    /// Origins of the web pages that may use buckets without a CORS configuration.
+    /// Origins allowed to access buckets that have no CORS configuration.
     pub cors_origins: Vec<String>,
     /// Proxies whose forwarding headers (such as `X-Forwarded-For`) are trusted.
     pub trusted_proxies: TrustedProxies,
@@ -48,10 +48,10 @@ pub struct Config {
     pub idle_timeout: Duration,
     /// Grace period for requests in progress at shutdown.
     pub drain_timeout: Duration,
-    /// Timeout of one call to the OM.
+    /// Timeout for a single OM call.
     pub om_timeout: Duration,
-    /// Maximum memory for the bodies of all requests, in bytes. If all of it is in use, an upload
-    /// waits, and fails with `SlowDown` after a timeout.
+    /// Memory limit across all request bodies, in bytes. When it is exhausted, uploads wait, and
+    /// fail with `SlowDown` after a timeout.
     pub upload_memory: usize,
     /// Maximum memory for all responses, in bytes.
     pub response_memory: usize,

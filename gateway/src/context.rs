@@ -1,4 +1,4 @@
-//! Context of an operation: the requester, access to the other roles, and the request's body.
+//! Per-operation context: the requester, clients for the other roles, and the request body.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -25,8 +25,7 @@ use crate::rejections::no_such_bucket;
 use crate::request_body::RequestBody;
 use crate::upload_cache::UploadCache;
 
-/// Maximum size of a document that needs no memory reservation, because it fits into the
-/// connection's buffers.
+/// Documents up to this size fit in the connection's buffers and need no memory reservation.
 const SMALL_DOCUMENT: usize = 16 << 10;
 
 /// State that all requests share.
@@ -39,7 +38,7 @@ pub(crate) struct Shared {
     pub(crate) authenticator: Arc<Authenticator>,
     pub(crate) iam: IamEndpoint,
     pub(crate) addressing: gateway_core::request::Addressing,
-    /// Finds the bucket in the address of a website request.
+    /// Extracts the bucket name from a website request's host.
     pub(crate) website_domains: gateway_core::request::Addressing,
     /// Memory for request bodies.
     pub(crate) memory: Arc<MemoryPool>,
@@ -66,8 +65,8 @@ impl Shared {
         waited.map_err(|_| S3ErrorCode::SlowDown.into())
     }
 
-    /// Reserves memory for a body that is buffered completely and has at most `limit` bytes.
-    /// Returns `None` if the body is so small that it needs no reservation.
+    /// Reserves memory for a fully buffered body of at most `limit` bytes. Returns `None` if the
+    /// body is too small to need a reservation.
     pub(crate) async fn reserve_for_document(
         &self,
         memory_user: &MemoryUser,
@@ -133,17 +132,17 @@ impl CallIds {
     }
 }
 
-/// Context of one request.
+/// Per-request context.
 #[derive(Debug)]
 pub(crate) struct OpContext {
     pub(crate) shared: Arc<Shared>,
     pub(crate) authentication: Authentication,
     pub(crate) ids: CallIds,
     pub(crate) body: RequestBody,
-    /// Key of the object, if the request's body names it.
+    /// The object key, if it is given in the request body.
     pub(crate) key: Option<ObjectKey>,
-    /// Bucket of a form upload. Its volume depends on the requester, who is known only once the
-    /// form's fields have been read. `None` for other requests.
+    /// Target bucket of a form upload. Its volume depends on the requester, who is known only once
+    /// the form's fields have been read. `None` for other requests.
     pub(crate) bucket: Option<BucketPath>,
     /// `None` if the request is not recorded in an access log.
     pub(crate) log_details: Option<Mutex<LogDetails>>,
@@ -184,7 +183,7 @@ impl OpContext {
         encryption::check_transport(head, is_secure || self.shared.config.sse_c_over_http)
     }
 
-    /// Returns the context of the next call to the OM.
+    /// Returns the context for the next OM call.
     pub(crate) fn call(&self) -> CallContext {
         CallContext::local(self.ids.next(), self.shared.config.om_timeout)
     }
@@ -195,7 +194,7 @@ impl OpContext {
         self.authentication.user.as_ref()
     }
 
-    /// Returns the S3 error for a rejected call on a bucket.
+    /// Converts a rejected bucket call to an S3 error.
     pub(crate) fn refused(&self, why: BucketRejected, bucket: &BucketPath) -> S3Error {
         match why {
             BucketRejected::Denied(why) => self.denied(why),
@@ -252,7 +251,7 @@ impl OpContext {
         self.shared.reserve_memory(&memory_user, bytes, &self.body).await
     }
 
-    /// Reserves memory for a body that is buffered completely and has at most `limit` bytes.
+    /// Reserves memory for a fully buffered body of at most `limit` bytes.
     pub(crate) async fn reserve_for_document(
         &self,
         limit: usize,

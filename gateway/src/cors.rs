@@ -27,13 +27,12 @@ pub(crate) struct CrossOrigin {
     /// Method that a rule must allow: the value of `Access-Control-Request-Method`, or else the
     /// request's own method. `None` if a preflight lacks this header.
     pub(crate) method: Option<String>,
-    /// Headers for which a preflight asks permission, in their original order and without
-    /// duplicates.
+    /// Headers requested by a preflight, deduplicated and in their original order.
     pub(crate) headers: Vec<String>,
 }
 
-/// Maximum number of headers that a preflight may ask for. Each one is compared with every
-/// `AllowedHeader` of the bucket, which can have 2,000.
+/// Maximum number of headers that a preflight may ask for. Each is matched against up to 2,000
+/// `AllowedHeader` entries.
 pub(crate) const MAX_REQUESTED_HEADERS: usize = 100;
 
 impl CrossOrigin {
@@ -103,7 +102,7 @@ fn default_rules(origins: &[String]) -> Option<CorsConfiguration> {
         allowed_origins: origins.to_vec(),
         allowed_methods: ["GET", "HEAD", "PUT", "POST", "DELETE"].map(str::to_owned).to_vec(),
         allowed_headers: vec!["*".to_owned()],
-        // Browsers ignore the `*` in requests with cookies, but uploads in parts need the ETag.
+        // Browsers ignore the `*` in requests with cookies, but multipart uploads need the ETag.
         expose_headers: vec!["ETag".to_owned(), "*".to_owned()],
         ..CorsRule::default()
     };
@@ -140,8 +139,8 @@ pub(crate) async fn response_headers(
     let mut headers = HeaderMap::new();
     match rules(shared, ids, bucket).await {
         Ok(Some(rules)) => {
-            // Headers that need permission were checked in the preflight, so only the origin and
-            // the method are checked here.
+            // Request headers were already checked in the preflight, so only the origin and the
+            // method are checked here.
             if let Some(found) = from.allowed_by(&rules) {
                 from.write(found, &mut headers);
             }

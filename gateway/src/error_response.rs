@@ -6,10 +6,10 @@ use http::{HeaderValue, StatusCode, header};
 
 use crate::reply::{self, Reply, ReplyBody};
 
-/// A request that gets an error response.
+/// A failed request, to be rendered as an error response.
 pub(crate) struct Refused {
     pub(crate) error: S3Error,
-    /// Reason why the website's own error page cannot be shown.
+    /// The error, if any, that prevented serving the website's custom error page.
     pub(crate) own_page: Option<S3Error>,
 }
 

@@ -55,8 +55,8 @@ impl Endpoint {
     }
 }
 
-/// Client of a request whose connection is unknown. It has no address, so it never matches a
-/// policy's IP allowlist.
+/// Placeholder client for a request without connection info. It has no address, so it never matches
+/// a policy's IP allowlist.
 const UNKNOWN_CLIENT: Client = Client { address: None, is_secure: false, tls: None };
 
 /// State of one request, from its head to the end of its response.
@@ -70,7 +70,7 @@ pub(crate) struct Exchange {
     pub(crate) request_id: String,
     pub(crate) method: Method,
     pub(crate) uri: Uri,
-    /// Other end of the connection. `None` if there is no connection, as in tests.
+    /// The remote peer. `None` if there is no connection, as in tests.
     pub(crate) peer: Option<Peer>,
     pub(crate) arrival: Arrival,
     /// The request's body. `None` while a service is reading it, and after it has been discarded.
@@ -175,7 +175,7 @@ impl Exchange {
         self.store_body(cx.body);
     }
 
-    /// Returns the error response in the format of the endpoint, and records the error.
+    /// Records the error and renders it in the endpoint's error format.
     pub(crate) fn refuse(&self, refused: impl Into<Refused>) -> Response {
         let Refused { error, own_page } = refused.into();
         let has_bucket = {

@@ -27,9 +27,9 @@ use crate::ozone::{OzoneConfig, OzoneListeners};
 pub struct Gateway {
     pub(crate) shared: Arc<Shared>,
     pub(crate) shutdown: Shutdown,
-    /// Health check of the S3 listener.
+    /// The S3 listener's readiness check.
     pub(crate) ready: ReadyCheck,
-    /// Listener for websites. `None` if the gateway serves none.
+    /// Website listener. `None` if website hosting is disabled.
     pub(crate) website: Option<TcpListener>,
     /// TLS configuration of the S3 listener. `None` means plain HTTP.
     pub(crate) tls: Option<Arc<ServerConfig>>,
@@ -97,8 +97,8 @@ impl Gateway {
         }
     }
 
-    /// Sets the function that the S3 listener's readiness check calls. Without such a function, the
-    /// gateway reports that it is ready as soon as it serves requests.
+    /// Sets the S3 listener's readiness callback. By default, the gateway reports ready as soon as
+    /// it serves requests.
     #[must_use]
     pub fn with_ready_check(self, is_ready: impl Fn() -> bool + Send + Sync + 'static) -> Self {
         Self { ready: ReadyCheck(Arc::new(is_ready)), ..self }
@@ -110,7 +110,7 @@ impl Gateway {
         Self { website: Some(listener), ..self }
     }
 
-    /// Also serves Apache Ozone's own clients.
+    /// Also serves native Apache Ozone clients.
     #[must_use]
     pub fn with_ozone(self, config: OzoneConfig, listeners: OzoneListeners) -> Self {
         Self { ozone: Some((config, listeners)), ..self }

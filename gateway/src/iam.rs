@@ -25,7 +25,8 @@ use crate::rejections::call_failed;
 
 pub use gateway_core::iam::MAX_BYTES;
 
-/// Timeout of a call to the OM. It is long because STS may first have to ask an identity provider.
+/// Timeout for an OM call. It is generous because STS may first have to contact an identity
+/// provider.
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// Maximum length of an action's name in the audit log. Real names are shorter.
 const MAX_ACTION: usize = 64;
@@ -66,7 +67,7 @@ impl IamRecord {
     }
 }
 
-/// Ids for one request: the id that the client sees, and the ids of the calls to the OM.
+/// IDs for one request: the client-visible request ID and the IDs for its OM calls.
 #[derive(Debug, Clone, Copy)]
 pub struct IamIds {
     pub request: RequestId,

@@ -1,12 +1,11 @@
 //! Serves S3 over HTTP, on top of the OM and the datanodes. A gateway is stateless: a restart loses
 //! only access logs that have not been delivered yet.
 //!
-//! The path of a request: `front` accepts the connection, enforces its limits, and passes the
-//! request to the `router`, an axum application. `layers` has one file for each layer of the
-//! router. Behind the layers are the services in `service`: S3, IAM and websites. `ops` has one
-//! file for each S3 operation. `data` moves bytes between the connection and the datanodes. The
-//! rules of S3 itself are in `gateway-core`. The OM makes every decision about permissions and
-//! conditions.
+//! Request flow: `front` accepts the connection, enforces its limits, and passes the request to the
+//! `router`, an axum application. `layers` has one file for each layer of the router. Behind the
+//! layers are the services in `service`: S3, IAM and websites. `ops` has one file for each S3
+//! operation. `data` moves bytes between the connection and the datanodes. The rules of S3 itself
+//! are in `gateway-core`. The OM makes every decision about permissions and conditions.
 //!
 //! These invariants always hold:
 //!

@@ -26,8 +26,8 @@ use crate::ozone;
 use crate::router::router;
 
 impl Gateway {
-    /// Accepts connections until shutdown starts, and then waits for the requests in progress, but
-    /// no longer than the drain timeout.
+    /// Accepts connections until shutdown starts, then waits up to the drain timeout for in-flight
+    /// requests.
     ///
     /// The work runs in a task that the shutdown tracks, so
     /// [`Shutdown::drained`](runtime::Shutdown::drained) waits for the requests even if this future

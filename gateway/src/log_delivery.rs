@@ -1,7 +1,7 @@
 //! Delivers access log records: writes them as objects to the target buckets.
 //!
 //! The target is looked up at delivery time, so a changed prefix also applies to records that are
-//! already waiting. A failed write is retried under the same name, so an attempt with an unknown
+//! already buffered. A failed write is retried under the same name, so an attempt with an unknown
 //! outcome leaves no duplicate.
 
 use std::collections::BTreeMap;
@@ -51,8 +51,8 @@ struct PendingLogObject {
 struct LogDestination {
     target: BucketPath,
     prefix: String,
-    /// Source bucket and day in the name of the log object. Records of other buckets or days need
-    /// separate objects. `None` if the name contains neither.
+    /// Source bucket and day embedded in the log object's key. Records from other buckets or days
+    /// need separate objects. `None` if the key contains neither.
     alone: Option<(BucketId, Option<u64>)>,
 }
 
@@ -151,8 +151,8 @@ impl Deliverer {
         }
     }
 
-    /// Creates log objects from the records that are due. Other waiting records with the same
-    /// destinations are added to these objects.
+    /// Packs due records into log objects, along with any other buffered records bound for the same
+    /// destinations.
     fn pack(&mut self, due: Vec<LogSpan>) {
         if due.is_empty() {
             return;
@@ -297,7 +297,7 @@ impl Deliverer {
 }
 
 impl AccessLogs {
-    /// Updates the list of buckets that have an access log.
+    /// Refreshes the list of buckets with access logging enabled.
     pub(crate) async fn refresh(
         &self,
         shared: &Shared,

@@ -71,7 +71,7 @@ fn error_of(refusal: &Refusal<'_>) -> S3Error {
 }
 
 /// Returns the method and the path of a head, or empty strings if they are missing. The client is
-/// not authenticated, so only strings that are safe in a log are accepted.
+/// not authenticated, so only strings that are safe to log are accepted.
 fn first_line(head: &[u8]) -> (String, String) {
     let line = head.split(|byte| *byte == b'\r').next().unwrap_or_default();
     let mut words = line.split(|byte| *byte == b' ');

@@ -19,7 +19,7 @@ use tracing::{debug, info, warn};
 use crate::context::{CallIds, Shared};
 use crate::data::{BlockSink, MemoryUser, upload_needs};
 
-/// Pause after a failed move, so that a cluster that is starting or has lost a node can recover.
+/// Backoff after a failed move, so that a cluster that is starting or has lost a node can recover.
 const REST_AFTER_FAILURE: Duration = Duration::from_secs(10);
 
 #[derive(Debug, thiserror::Error)]

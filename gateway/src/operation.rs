@@ -10,7 +10,7 @@ use gateway_core::{RequestHead, S3Error};
 use crate::context::OpContext;
 use crate::reply::Reply;
 
-/// Head of a request, and the results of its authentication.
+/// A request head and its authentication result.
 #[derive(Debug)]
 pub(crate) struct S3Request {
     pub(crate) head: RequestHead,
@@ -23,7 +23,7 @@ impl S3Request {
         PayloadPlan::parse(&self.head, self.payload)
     }
 
-    /// Returns how to read and verify an optional body. A request without a length has no body.
+    /// Returns the payload plan for an optional body. A request without a length has no body.
     pub(crate) fn bodyless_plan(&self) -> Result<PayloadPlan, S3Error> {
         PayloadPlan::of_optional_body(&self.head, self.payload)
     }

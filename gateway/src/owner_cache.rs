@@ -10,8 +10,8 @@ use types::BucketPath;
 /// Maximum number of cached buckets. Clients reach a gateway under only a few host names, so each
 /// volume needs only a few entries.
 const MAX_CACHED: usize = 10_000;
-/// Time for which an owner is cached. It is short, because another gateway may create the bucket in
-/// the meantime. Even so, the cache saves almost all calls to the OM for a busy client.
+/// Cache TTL. It is short, because another gateway may create the bucket in the meantime. Even so,
+/// the cache saves almost all calls to the OM for a busy client.
 const CACHED_FOR: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone)]
@@ -45,12 +45,12 @@ impl OwnerCache {
         })
     }
 
-    /// Adds the result of a call that began at `since`.
+    /// Caches the result of a lookup that started at `since`.
     pub(crate) fn put(&self, bucket: BucketPath, owner: Option<UserId>, since: Instant) {
         self.0.insert(bucket, CachedOwner { owner, since });
     }
 
-    /// Removes a bucket that has just been created.
+    /// Invalidates the entry for a newly created bucket.
     pub(crate) fn forget(&self, bucket: &BucketPath) {
         self.0.remove(bucket);
     }

@@ -21,7 +21,7 @@ pub(crate) fn call_failed<R: Debug>(failure: &CallError<R>) -> S3Error {
             S3ErrorCode::ServiceUnavailable.into()
         }
         CallError::Unknown(why) => {
-            warn!(%why, "a call to another role failed; it may have had an effect");
+            warn!(%why, "a call to another role failed; its outcome is unknown");
             S3ErrorCode::InternalError.into()
         }
         // Each operation maps its own rejections. A missing mapping is our fault, not the client's.
@@ -44,7 +44,7 @@ pub(crate) fn no_such_upload(upload: impl ToString) -> S3Error {
     S3Error::new(S3ErrorCode::NoSuchUpload).field("UploadId", upload.to_string())
 }
 
-/// Returns the error for a failed precondition of any operation except a rename.
+/// Returns the precondition failure error for any operation other than a rename.
 pub(crate) fn precondition_failed(which: Option<Precondition>) -> S3Error {
     conditions::precondition_failed(which, SourceOf::Copy)
 }
@@ -86,8 +86,8 @@ pub(crate) fn no_versions() -> S3Error {
     )
 }
 
-/// Returns the error for full storage. The OM logs once that the storage is full, so the gateway
-/// does not log each rejected request.
+/// Returns the out-of-space error. The OM logs this condition once, so the gateway does not log
+/// each rejected request.
 pub(crate) fn storage_full() -> S3Error {
     metrics::counter!("gateway_storage_full_total").increment(1);
     S3ErrorCode::StorageFull.into()

@@ -1,4 +1,4 @@
-//! Responses: status, headers, and a body that is either complete or a stream.
+//! Responses: status, headers, and a body that is either buffered or streamed.
 
 use std::io;
 use std::pin::Pin;
@@ -91,7 +91,7 @@ pub(crate) fn empty(status: StatusCode) -> Reply {
 pub(crate) fn with_body(status: StatusCode, body: ReplyBody) -> Reply {
     let mut reply = Reply::new(body);
     *reply.status_mut() = status;
-    // Make room for the usual headers, so that the map does not grow several times.
+    // Preallocate room for the usual headers to avoid repeated reallocation.
     reply.headers_mut().reserve(12);
     reply
 }
@@ -110,7 +110,7 @@ pub(crate) fn set(headers: &mut HeaderMap, name: &'static str, value: impl AsRef
     }
 }
 
-/// Sets the `ETag` header, including the quotes that it needs.
+/// Sets the `ETag` header, including the required quotes.
 pub(crate) fn set_etag(headers: &mut HeaderMap, etag: types::ETag) {
     set(headers, "etag", format!("\"{etag}\""));
 }

@@ -31,7 +31,7 @@ pub(crate) struct RequestBody {
     polled: bool,
     /// Time at which the end of the body arrived.
     ended: Option<Instant>,
-    /// File in a form, once all fields before it have been read.
+    /// The form's file part, set once all preceding fields have been read.
     file: Option<FormFile>,
 }
 
@@ -74,7 +74,7 @@ impl RequestBody {
         self.file = Some(file);
     }
 
-    /// Reads the rest of the body. Fails if it has more than `max` bytes.
+    /// Reads the rest of the body. Fails if it exceeds `max` bytes.
     pub(crate) async fn read_whole(&mut self, max: usize) -> Result<Vec<u8>, S3Error> {
         let mut whole = Vec::new();
         while let Some(bytes) = self.next().await? {

@@ -71,8 +71,8 @@ pub(crate) fn from_head(
     Ok(signed(context, signing, now))
 }
 
-/// Returns the context of a form upload. The form's fields (`put`) say what is requested, and the
-/// enclosing request (`around`) says who sends it.
+/// Builds the context for a form upload. The form fields (`put`) describe the operation, and the
+/// enclosing request (`around`) describes the sender.
 pub(crate) fn from_form(
     form: &Form,
     put: &RequestHead,

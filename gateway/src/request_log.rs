@@ -1,5 +1,4 @@
-//! Log records of one request: its line in the audit log, and its record in the access log of its
-//! bucket.
+//! Per-request log records: the audit log line and the bucket access log record.
 
 use std::sync::Arc;
 
@@ -18,7 +17,7 @@ pub(crate) struct RequestLog {
     pub(crate) audit: AuditRecord,
     /// `None` if the request is not recorded in an access log.
     pub(crate) access: Option<Box<Entry>>,
-    /// Bucket of the request, once its volume is known.
+    /// The target bucket, once its volume is known.
     pub(crate) bucket: Option<BucketPath>,
 }
 
@@ -52,7 +51,7 @@ impl RequestLog {
         }
     }
 
-    /// Records a key that the request's body names.
+    /// Records an object key taken from the request body.
     pub(crate) fn set_key(&mut self, key: &ObjectKey) {
         self.audit.key = Some(key.as_str().to_owned());
         if let Some(entry) = &mut self.access {

@@ -35,14 +35,14 @@ pub fn router(gateway: &Gateway) -> Router {
         .layer(PanicLayer)
         .layer(LimitsLayer)
         .layer(CorsLayer);
-    // Any path can be the key of an object, so axum's routes, which match path patterns, cannot
-    // tell these services apart.
+    // Any path can be an object key, so axum's routes, which match path patterns, cannot tell these
+    // services apart.
     Router::new()
         .fallback_service(Endpoints { s3: AuthenticationLayer.layer(S3Service) })
         .layer(layers)
 }
 
-/// Passes each request to the service of its endpoint.
+/// Routes each request to its endpoint's service.
 #[derive(Clone)]
 struct Endpoints {
     s3: Authenticate<S3Service>,

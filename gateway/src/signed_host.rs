@@ -4,7 +4,7 @@
 use gateway_core::RequestHead;
 use http::{HeaderValue, header};
 
-/// Maximum number of hosts to try. It limits the work that a wrong signature can cause.
+/// Maximum number of hosts to try. This bounds the work that a bad signature can trigger.
 const MAX_HOSTS: usize = 8;
 
 /// Returns the host for which the request's signature is correct. Tries only hosts that appear in

@@ -1,14 +1,15 @@
 //! Throttles clients that guess signatures.
 //!
-//! Once an address has sent several wrong signatures for an access key, its requests for that key
-//! take turns. A request waits whether its signature is right or wrong, so more connections do not
-//! give more guesses, and a client that disconnects early learns nothing. Responses to wrong
-//! signatures are then delayed further, which slows down a client with few connections.
+//! Once an address has sent several bad signatures for an access key, its requests for that key are
+//! serialized: each must wait for its turn. A request waits whether or not its signature is valid,
+//! so opening more connections yields no extra guesses, and a client that disconnects early learns
+//! nothing. Responses to bad signatures are delayed further, which slows down a client with few
+//! connections.
 //!
 //! No correct signature is ever rejected, because anyone could then lock out other clients: access
 //! keys are not secret (every presigned URL shows one), and many clients may share the address of a
-//! proxy. For the same reason, an address that has recently signed correctly with the key does not
-//! take turns. A guesser who shares such an address gets only the delay.
+//! proxy. For the same reason, an address that has recently signed correctly with the key bypasses
+//! the queue. An attacker who shares such an address is subject only to the delay.
 
 use std::hash::{BuildHasher, RandomState};
 use std::net::IpAddr;
@@ -21,18 +22,19 @@ use parking_lot::Mutex;
 use quick_cache::{sync, unsync};
 use types::{Millis, SteadyTime};
 
-/// Number of wrong signatures whose responses are not delayed. A misconfigured client sends a few
+/// Number of bad signatures tolerated before throttling starts. A misconfigured client sends a few
 /// and stops.
 const FREE: u32 = 20;
 /// The failure count decreases by one per interval.
 const FORGET_EVERY: Millis = Millis(1000);
-/// Length of a turn. It allows 100 guesses per second. It is short because an honest client's first
-/// request may wait for one turn per connection of a guesser at the same address.
+/// Duration of one turn, which caps guessing at 100 attempts per second. It is short because a
+/// legitimate client's first request may wait one turn for each connection that an attacker has
+/// open from the same address.
 const TURN: Duration = Duration::from_millis(10);
-/// Time by which a response is delayed. Once the response has been sent, the connection is idle and
+/// Delay added to throttled responses. Once the response has been sent, the connection is idle and
 /// can be closed to make room for another, so the number of delayed responses needs no limit.
 const DELAY: Duration = Duration::from_secs(1);
-/// Time for which a correct signature exempts an address from taking turns.
+/// How long a valid signature exempts an address from queuing.
 const PROVEN_FOR: Millis = Millis(24 * 3_600_000);
 /// Minimum age at which such an exemption is renewed, so that most requests only read it.
 const RENEW_AFTER: Millis = Millis(60_000);
@@ -40,7 +42,7 @@ const RENEW_AFTER: Millis = Millis(60_000);
 /// made-up access keys does not evict a pair that keeps failing.
 const MAX_KNOWN: usize = 10_000;
 
-/// Tables whose keys are hashes of (address, access key) pairs.
+/// Throttling state, keyed by a hash of the (address, access key) pair.
 #[derive(Debug)]
 pub(crate) struct WrongSignatures {
     hasher: RandomState,
@@ -67,9 +69,9 @@ impl Default for WrongSignatures {
 }
 
 impl WrongSignatures {
-    /// Records the result of a signature check, and waits until the client may learn it. `error` is
-    /// `None` for a correct signature. Every error waits, because some of them, such as that for a
-    /// wrong session token, reveal that the signature was correct.
+    /// Records the result of a signature check, and waits until it may be revealed to the client.
+    /// `error` is `None` for a valid signature. All errors are throttled, because some, such as an
+    /// invalid session token, reveal that the signature was valid.
     pub(crate) async fn take_turn(
         &self,
         from: Option<IpAddr>,
@@ -95,8 +97,8 @@ impl WrongSignatures {
         }
     }
 
-    /// Delays the response to a wrong signature if there have been many from the same address for
-    /// the same access key. Other errors are not delayed.
+    /// Delays the response to a bad signature if this address has sent too many for the same access
+    /// key. Other errors are not delayed.
     pub(crate) async fn delay(&self, from: Option<IpAddr>, error: &S3Error) {
         let access_key = error.fields().iter().find(|(name, _)| *name == "AWSAccessKeyId");
         let pair = self.pair(from, access_key.map_or("", |(_, key)| key.as_str()));
@@ -111,8 +113,8 @@ impl WrongSignatures {
         self.hasher.hash_one((from.map(client_network), access_key))
     }
 
-    /// Counts the error if it is a wrong signature. Returns the lock for taking turns if there have
-    /// already been too many.
+    /// Counts the error if it is a signature mismatch. Once there have been too many, returns the
+    /// lock that serializes requests.
     fn count(
         &self,
         pair: u64,

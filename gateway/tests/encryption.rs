@@ -1,5 +1,5 @@
-//! Server-side encryption: datanodes get only encrypted bytes, and clients read back exactly what
-//! they wrote, or get an error.
+//! Server-side encryption: datanodes see only ciphertext, and clients read back exactly what they
+//! wrote, or get an error.
 
 #[expect(unreachable_pub, reason = "each test file is a crate that includes this module")]
 mod support;
@@ -113,7 +113,7 @@ async fn ranges_read_as_they_were_written(
     }
 }
 
-/// The test's OM returns only two blocks at a time, so the read has to continue in the middle of
+/// The fake OM returns only two blocks at a time, so the read has to continue in the middle of
 /// segments and parts.
 #[tokio::test]
 async fn a_range_can_cross_the_borders_of_segments_blocks_and_parts() {

@@ -14,7 +14,7 @@ use support::om::{ACCESS_KEY, SECRET_KEY};
 use support::{World, pattern, until};
 
 const BOUNDARY: &str = "boundary-of-a-form";
-/// Time of the test's clock.
+/// Current time on the test clock.
 const DATE: &str = "20260701T000000Z";
 
 fn form(fields: &[(&str, &str)], file: &[u8]) -> Vec<u8> {

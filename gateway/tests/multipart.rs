@@ -128,7 +128,7 @@ async fn the_object_has_the_checksum_that_the_upload_asked_for() {
     };
     let algorithm = ("x-amz-checksum-algorithm", "CRC32");
     let upload = begin(&client, &[algorithm, ("x-amz-checksum-type", "FULL_OBJECT")]).await;
-    // The part is sent without a checksum, so it gets one with the upload's algorithm.
+    // The part is sent without a checksum, so one is computed with the upload's algorithm.
     let first = part(&client, &upload, 1, b"hello ".to_vec()).await;
     let mismatch = client
         .send(

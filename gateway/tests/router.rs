@@ -92,7 +92,7 @@ async fn an_object_is_written_and_read_without_a_socket() {
 #[tokio::test]
 async fn an_endpoint_that_looks_like_a_bucket_needs_no_additional_call_for_each_write() {
     let application = Application::with_bucket().await;
-    // Returns the status, and how many calls to the OM the write made.
+    // Returns the status and the number of OM calls that the write made.
     let write = async |host: &'static str| {
         let target = "/bucket/key";
         let client = &application.client;

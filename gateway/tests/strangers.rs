@@ -15,7 +15,7 @@ use support::{World, pattern, until};
 use tokio::net::TcpSocket;
 use tokio::time::timeout;
 
-/// Sends a GET with another loopback address as its source, but does not read the response.
+/// Sends a GET from a different loopback address, but does not read the response.
 async fn ask_and_read_nothing(client: &Client, target: &str, from: u8) -> Raw {
     let socket = TcpSocket::new_v4().expect("a socket");
     socket.bind(SocketAddr::from(([127, 0, 0, from], 0))).expect("a valid loopback address");
@@ -53,7 +53,7 @@ async fn an_unsigned_document_has_the_same_time_limit_as_a_head() {
             .expect("the gateway does not wait for the document");
         assert!(answer.contains("<Code>RequestTimeout</Code>"), "{head}{answer}");
     }
-    // A client with an access key may be slow.
+    // An authenticated client is allowed to be slow.
     let document = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>";
     let headers = [("content-length", "75"), ("content-md5", "jqzPL3CP1xqTN8blcrX3gg==")];
     let mut raw = client.raw().await;

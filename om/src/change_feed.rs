@@ -1,4 +1,4 @@
-//! The latest changes to the namespace, in memory.
+//! In-memory feed of recent namespace changes.
 //!
 //! Each member records the changes made by the log entries that it applies. After a restart, or
 //! after installing another member's snapshot, it has only the changes since then. A follower that
@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use tables::StorageFault;
 use types::LogIndex;
 
-/// Default memory limit for the changes.
+/// Default memory limit for the feed.
 const LIMIT: usize = 16 << 20;
 
 /// Maximum size of one page of changes.
@@ -64,7 +64,7 @@ pub(crate) struct FeedPage {
 pub(crate) struct OutOfRange(pub(crate) LogIndex);
 
 impl ChangeFeed {
-    /// Sets the memory limit for the changes, in bytes.
+    /// Sets the feed's memory limit, in bytes.
     pub(crate) fn set_limit(&self, limit: usize) {
         let mut feed = self.0.lock();
         feed.limit = limit;
@@ -83,8 +83,8 @@ impl ChangeFeed {
         }
     }
 
-    /// Publishes the changes made by the entries after `before`, up to and including `last`. The
-    /// tables already show these changes.
+    /// Publishes the changes made by the entries after `before`, up to and including `last`. These
+    /// changes are already visible in the tables.
     pub(crate) fn applied(&self, before: LogIndex, last: LogIndex) {
         let mut feed = self.0.lock();
         let feed = &mut *feed;
@@ -141,7 +141,7 @@ impl ChangeFeed {
 }
 
 impl Feed {
-    /// Drops the oldest changes until the rest fits within the limit.
+    /// Evicts the oldest changes until the feed fits within its memory limit.
     fn trim(&mut self) {
         while self.bytes > self.limit
             && let Some((index, changes)) = self.entries.pop_front()

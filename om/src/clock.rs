@@ -1,4 +1,4 @@
-//! The OM's clock, for requests, for stored dates, and for permanent deletions.
+//! The OM's clock, used to validate requests, timestamp data and schedule permanent deletions.
 //!
 //! This module reads the machine's clocks. `clock.rs` in `om-core` decides whether they can be
 //! trusted. The leader regularly records the trusted time in the log, so that the next leader can
@@ -41,7 +41,7 @@ fn read(clock: &dyn Clock) -> Reading {
 }
 
 impl OmClock {
-    /// Creates a clock that continues from the last recorded time.
+    /// Creates a clock that resumes from the last recorded time.
     pub(crate) fn new(
         machine_clock: Arc<dyn Clock>,
         machine: &OmMachine,
@@ -241,7 +241,7 @@ mod tests {
 
     const HOUR: Millis = Millis(3_600_000);
 
-    /// Clock that another machine disagrees with for the first three hours.
+    /// A clock that disagrees with another machine's for the first three hours.
     #[derive(Debug, Default)]
     struct Disputed(ManualClock);
 

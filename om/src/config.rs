@@ -1,4 +1,4 @@
-//! Settings of the OM.
+//! OM configuration.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -49,7 +49,7 @@ const MIN_DAY: Duration = Duration::from_millis(100);
 #[derive(Debug, Clone)]
 pub struct Config {
     pub master_key: MasterKey,
-    /// Default key for SSE-KMS. `None` means that the request or the bucket must name a key.
+    /// Default key for SSE-KMS. `None` means that the request or the bucket must specify a key.
     pub default_kms_key: Option<String>,
     pub oidc: OidcConfig,
     /// Whether administrators can manage an account's policies as if the account were an IAM user,
@@ -64,10 +64,10 @@ pub struct Config {
     pub token_renew_interval: Duration,
     /// Maximum lifetime of a delegation token, however often it is renewed.
     pub token_max_lifetime: Duration,
-    /// Replication of new buckets.
+    /// Default replication for new buckets.
     pub replication: Replication,
-    /// Storage classes besides STANDARD, with the replication of their objects. They must be the
-    /// same on every member.
+    /// Storage classes other than STANDARD, mapped to their replication. Must be identical on every
+    /// member.
     pub storage_classes: BTreeMap<String, Replication>,
     /// Maximum size of a block. It is large enough for most objects to need only one block, and
     /// small enough that retrying a failed write is cheap.
@@ -83,7 +83,7 @@ pub struct Config {
     /// Minimum size of a part, except for the last part of an upload.
     pub min_part: u64,
     pub max_buckets_per_user: u32,
-    /// Layout of new buckets, if the request does not choose one.
+    /// Default layout for new buckets.
     pub bucket_layout: BucketLayout,
     /// Time after which an uncommitted write is abandoned. One day is enough to upload 5 GiB, S3's
     /// limit for a single PUT, at 64 KiB/s. This also limits how long interrupted writes take up
@@ -101,8 +101,8 @@ pub struct Config {
     /// How long a completed upload is remembered, so that a repeated CompleteMultipartUpload
     /// request gets the same reply.
     pub remember_completed: Duration,
-    /// Number of blocks in one lease. The OM doubles it, up to `lease_batch_max`, while leases are
-    /// used up within a second.
+    /// Number of blocks per lease. Doubles, up to `lease_batch_max`, whenever a lease is exhausted
+    /// within a second.
     pub lease_batch: u32,
     pub lease_batch_max: u32,
     /// Age at which the cached locations of a container are refreshed in the background.
@@ -118,12 +118,11 @@ pub struct Config {
     /// Whether lifecycle rules transition objects smaller than 128 KiB, if the bucket does not
     /// configure a minimum size. S3 does not transition such small objects.
     pub move_small_objects: bool,
-    /// Destinations of events, by the names that bucket configurations use.
+    /// Event destinations, keyed by the name used in bucket configurations.
     pub notifications: BTreeMap<String, Destination>,
     /// Interval between passes that deliver events.
     pub events_every: Duration,
-    /// Memory limit for the latest changes to the namespace, which followers read. Zero disables
-    /// recording them.
+    /// Memory limit for the change feed that namespace followers read. Zero disables the feed.
     pub change_feed: usize,
     /// Length of a day for lifecycle rules. `None` means calendar days. Only tests set a length,
     /// because they cannot wait for midnight.

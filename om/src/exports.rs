@@ -1,4 +1,4 @@
-//! Reads the whole namespace at one log index, in pages.
+//! Paginated export of the whole namespace as of a single log index.
 //!
 //! A thread reads a snapshot of the tables and stays at most two pages ahead of the caller. If the
 //! caller stops requesting pages, the thread ends and releases the snapshot.
@@ -25,8 +25,8 @@ const AHEAD: usize = 2;
 /// Idle timeout: an export ends if the next page is not requested within this time.
 const IDLE: Duration = Duration::from_secs(60);
 
-/// Maximum number of exports at the same time. While an export runs, rows that are deleted or
-/// overwritten stay on disk.
+/// Maximum number of concurrent exports. While an export runs, rows that are deleted or overwritten
+/// stay on disk.
 const MAX_EXPORTS: usize = 4;
 
 #[derive(Debug, Clone, PartialEq, Eq)]

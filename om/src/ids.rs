@@ -34,8 +34,8 @@ impl ObjectIds {
         Self { group, shutdown, ranges: Arc::default(), reserving: Arc::default() }
     }
 
-    /// Returns the next id. Waits for the log only if no id is left, for example before the first
-    /// write of a new leader.
+    /// Returns the next id. Waits for the log only if no reserved ids remain, for example before
+    /// the first write of a new leader.
     pub(crate) async fn next(&self, deadline: Instant) -> Result<ObjectId, ProposeError> {
         loop {
             if let Some(id) = self.take(deadline) {

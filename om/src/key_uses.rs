@@ -1,5 +1,5 @@
-//! Times at which access keys were last used. Every request updates them in memory, and they are
-//! stored periodically.
+//! Last-used timestamps for access keys. They are updated in memory on every request and persisted
+//! periodically.
 
 use std::collections::BTreeMap;
 
@@ -7,11 +7,11 @@ use om_api::AccessKeyId;
 use parking_lot::Mutex;
 use types::{Millis, Timestamp};
 
-/// Minimum interval at which the last use of a key is stored. AWS reports the last use with similar
-/// precision.
+/// Minimum interval between writes of a key's last-used time. AWS reports it with similar
+/// granularity.
 const EVERY: Millis = Millis(15 * 60 * 1000);
-/// Maximum number of keys in memory. At the limit, uses of other keys are not recorded until the
-/// pending uses have been stored.
+/// Maximum number of keys tracked in memory. At the limit, new keys are ignored until the pending
+/// timestamps have been flushed.
 const MAX_KEYS: usize = 100_000;
 
 #[derive(Debug, Clone, Copy)]
@@ -35,7 +35,7 @@ impl KeyUses {
         }
     }
 
-    /// Returns up to `max` uses that are due to be stored.
+    /// Returns up to `max` last-used timestamps that are due to be persisted.
     pub(crate) fn due(&self, max: usize) -> Vec<(AccessKeyId, Timestamp)> {
         let noted = self.noted.lock();
         let is_due = |known: &Use| {

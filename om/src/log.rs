@@ -12,10 +12,10 @@ use types::RequestId;
 
 use crate::machine::OmMachine;
 
-/// Reason why a read of the tables ends early: a rejection, or a storage fault.
+/// Error from a table read: either a rejection or a storage fault.
 pub(crate) type ReadError<R> = om_core::ApplyError<R>;
 
-/// Converts the error of a read to the error of the API call.
+/// Converts a read error into an API call error.
 pub(crate) fn call_error<R>(error: ReadError<R>) -> CallError<R> {
     match error {
         ReadError::Rejected(rejected) => CallError::Rejected(rejected),
@@ -26,7 +26,7 @@ pub(crate) fn call_error<R>(error: ReadError<R>) -> CallError<R> {
     }
 }
 
-/// Access to the replicated namespace: reading its state, and proposing changes.
+/// Handle for reading the replicated namespace and proposing changes to it.
 #[derive(Debug, Clone)]
 pub(crate) struct Log {
     group: Group,

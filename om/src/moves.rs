@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use types::{BucketId, LogIndex, Millis, ObjectId, ObjectKey, SteadyTime};
 
-/// Maximum number of waiting objects, each of which takes a few hundred bytes. The queue is long
+/// Maximum number of queued objects, each of which takes a few hundred bytes. The queue is long
 /// enough to keep the gateways busy while a scan reads a few thousand keys.
 const MAX_WAITING: usize = 1_000;
 
@@ -32,7 +32,7 @@ pub(crate) struct Move {
     pub(crate) planned: VersionMove,
 }
 
-/// A move that a gateway is carrying out, and the id of the object whose bytes it copies.
+/// A move being executed by a gateway, with the id of the source object.
 #[derive(Debug, Clone)]
 pub(crate) struct MoveInProgress {
     pub(crate) what: Move,
@@ -59,12 +59,12 @@ pub(crate) struct Moves {
 struct State {
     waiting: VecDeque<Move>,
     waiting_names: BTreeSet<Name>,
-    /// Moves in progress, by the id of their write session.
+    /// In-progress moves, keyed by write session id.
     under_way: BTreeMap<ObjectId, MoveInProgress>,
 }
 
 impl Moves {
-    /// Queues a move. Returns `false` if too many are waiting already.
+    /// Enqueues a move. Returns `false` if the queue is full.
     pub(crate) fn offer(&self, what: Move, now: SteadyTime) -> bool {
         let mut state = self.state.lock();
         state.under_way.retain(|_, moving| now.since(moving.heard_of) < GIVEN_UP_AFTER);

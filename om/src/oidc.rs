@@ -1,9 +1,9 @@
 //! Verifies web identity tokens from identity providers (OpenID Connect Core 1.0, RFC 7519, RFC
 //! 7517).
 //!
-//! The OM requests keys only from issuers in its configuration. Accounts may register other
-//! providers, but the OM never contacts those. Keys are cached, and requested again when they are
-//! too old or when a token names an unknown key.
+//! The OM fetches keys only from configured issuers. Accounts may register other providers, but the
+//! OM never contacts them. Keys are cached, and refetched when they go stale or a token references
+//! an unknown key.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -22,19 +22,18 @@ use web_client::{Limits, WebClient, WebError, check_address};
 /// Settings for the identity providers whose tokens are accepted.
 #[derive(Debug, Clone, Default)]
 pub struct OidcConfig {
-    /// URLs of the issuers, exactly as they appear in tokens.
+    /// Issuer URLs, exactly as they appear in tokens.
     pub issuers: Vec<String>,
-    /// Files with CA certificates to trust for issuers, in addition to the CAs that the machine
-    /// trusts.
+    /// CA certificate files to trust for issuers, in addition to the system trust store.
     pub authorities: Vec<PathBuf>,
 }
 
 const MAX_TOKEN: usize = 20_000;
 const LIMITS: Limits = Limits { timeout: Duration::from_secs(5), max_bytes: 1 << 20 };
-/// Age at which cached keys are requested again.
+/// Time to live for cached keys.
 const CACHE_FOR: Millis = Millis(10 * 60 * 1000);
-/// Minimum time between two requests for the keys of an issuer. It applies if a token names an
-/// unknown key, or if the last request failed.
+/// Minimum interval between key fetches from an issuer. Applies when a token references an unknown
+/// key or the last fetch failed.
 const RETRY_AFTER: Millis = Millis(10 * 1000);
 const CLOCK_SKEW_SECONDS: f64 = 60.0;
 /// Accepted signature algorithms. HMAC algorithms are not accepted: the OM would use the issuer's
@@ -77,7 +76,7 @@ pub(crate) struct Oidc {
 /// The identity in a verified token.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct WebIdentity {
-    /// URL of the issuer without its scheme, as it appears in the ARNs of providers.
+    /// Issuer URL without the scheme, as it appears in provider ARNs.
     pub(crate) issuer: String,
     pub(crate) subject: String,
     pub(crate) audiences: Vec<String>,
@@ -88,7 +87,7 @@ fn invalid(why: &str) -> IamError {
     IamError::new(IamErrorCode::InvalidIdentityToken, why)
 }
 
-/// Returns the URL of an issuer without its scheme and without a trailing slash.
+/// Strips the scheme and trailing slash from an issuer URL.
 pub(crate) fn bare(issuer: &str) -> &str {
     let bare = issuer
         .strip_prefix("https://")
@@ -144,7 +143,7 @@ impl Oidc {
                 _ => None,
             },
         };
-        let key = key.ok_or_else(|| invalid("the token does not identify a key of its issuer"))?;
+        let key = key.ok_or_else(|| invalid("the token matches none of its issuer's keys"))?;
         let key =
             DecodingKey::from_jwk(key).map_err(|_| invalid("the token's key cannot be used"))?;
         let mut validation = Validation::new(header.alg);
@@ -170,7 +169,7 @@ impl Oidc {
         let unreachable = || {
             IamError::new(
                 IamErrorCode::IdpCommunicationError,
-                "cannot get the keys of the identity provider",
+                "cannot fetch the identity provider's keys",
             )
         };
         let mut failed = self.failed.lock().await;
@@ -181,7 +180,7 @@ impl Oidc {
             return Err(unreachable());
         }
         let keys = self.fetch(issuer).await.map_err(|why| {
-            tracing::warn!(issuer, why, "cannot get the keys of an identity provider");
+            tracing::warn!(issuer, why, "cannot fetch identity provider keys");
             failed.insert(issuer.to_owned(), now);
             unreachable()
         })?;
@@ -277,7 +276,7 @@ impl WebIdentity {
             (!values.is_empty()).then(|| (format!("{}:{name}", self.issuer), values))
         };
         let mut keys: Vec<_> = ASKED.iter().filter_map(of).collect();
-        // Like AWS, use the authorized party (`azp`) as the audience if the token names one.
+        // Like AWS, use the authorized party (`azp`) as the audience if the token has that claim.
         if let Some(by) = self.claims.get("azp").map(texts).filter(|by| !by.is_empty()) {
             keys.retain(|(key, _)| *key != format!("{}:aud", self.issuer));
             keys.push((format!("{}:aud", self.issuer), by));

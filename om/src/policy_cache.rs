@@ -17,7 +17,7 @@ use crate::text_cache::{PolicyText, TextCache, text_cache};
 
 #[derive(Debug)]
 pub(crate) struct PolicyCache {
-    /// Policies by account, type of identity, and name of the user or role.
+    /// Policies keyed by account, identity type, and user or role name.
     policies: TextCache<(String, u8, String), Arc<EffectivePolicies>>,
     /// Session policies by access key. Access keys are never reused.
     sessions: TextCache<AccessKeyId, Session>,

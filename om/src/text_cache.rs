@@ -8,7 +8,7 @@ use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
 /// Maximum total length of the policy texts in one cache, in bytes. A parsed policy takes about
 /// five times as much memory as its text.
 const MAX_TEXT: u64 = 16 << 20;
-/// Additional weight of each entry, for its key and the overhead of the cache.
+/// Fixed per-entry weight, covering the key and cache overhead.
 const MIN_WEIGHT: usize = 512;
 
 /// A value that is computed from policies.
@@ -17,7 +17,7 @@ pub(crate) trait PolicyText {
     fn text_length(&self) -> usize;
 }
 
-/// Sets the weight of an entry to the length of its policy texts.
+/// Weighs each entry by the length of its policy text.
 #[derive(Debug, Clone)]
 pub(crate) struct ByText;
 

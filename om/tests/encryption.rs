@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use types::sealed::stored_length;
 use types::{PartNumber, Salt, UploadId};
 
-/// Size of the test objects: two segments, of which the second is short.
+/// Size of the test objects: one full segment and one short segment.
 const SIZE: u64 = 100_000;
 
 async fn node_with_bucket() -> (TempDir, Node, Requester) {

@@ -1,4 +1,4 @@
-//! Tests of the calls that followers of the namespace make.
+//! Tests for the namespace follower API.
 
 mod common;
 

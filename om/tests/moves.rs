@@ -68,7 +68,7 @@ async fn set_rule(
         .await
 }
 
-/// Returns the next move, and waits for it if there is none yet.
+/// Waits for the next move and returns it.
 async fn work(node: &Node) -> MoveWork {
     for _ in 0..1_000 {
         if let Some(work) =

@@ -20,8 +20,8 @@ use zeroize::Zeroizing;
 
 use crate::ScmCore;
 
-/// Tokens and authority that an SCM member needs to sign certificates for others. A cluster that is
-/// a single process does not need them.
+/// Join tokens and certificate authority that an SCM member needs to issue certificates. Not needed
+/// in a single-process cluster.
 #[derive(Debug, Clone)]
 pub struct AuthorityParts {
     /// Currently valid join tokens. A new certificate authority is encrypted with the first token.

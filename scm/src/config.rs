@@ -1,4 +1,4 @@
-//! Settings of the SCM.
+//! SCM configuration.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -25,21 +25,21 @@ pub struct Config {
     pub stale_after: Duration,
     /// Time without heartbeats after which the replicas of a datanode are replaced.
     pub dead_after: Duration,
-    /// Size of a container in bytes. A container that is nearly full gets no more blocks, and is
-    /// closed some time later.
+    /// Target container size in bytes. A nearly full container stops receiving new blocks and is
+    /// closed after `close_full_after`.
     pub container_size: u64,
     /// Time between a container filling up and being closed, during which clients can finish their
     /// writes. It must be longer than `lease_for` plus the time needed to write a block.
     pub close_full_after: Duration,
-    /// Number of containers that each pipeline fills at the same time.
+    /// Number of open containers per pipeline.
     pub open_containers_per_pipeline: u32,
     /// Number of three-member pipelines that each datanode belongs to.
     pub pipelines_per_datanode: u32,
     /// Maximum number of block ids in one lease.
     pub lease_blocks_max: u32,
-    /// How long the OM may hand out the blocks of a lease.
+    /// How long the OM may hand out leased blocks.
     pub lease_for: Duration,
-    /// Free space that a datanode needs to take new blocks.
+    /// Minimum free space for a datanode to accept new blocks.
     pub min_free_space: u64,
     /// Time after which a new pipeline is closed if its members have not started it.
     pub pipeline_create_within: Duration,
@@ -49,7 +49,7 @@ pub struct Config {
     /// How long the SCM waits for dead members to return after a pipeline has lost its majority.
     /// After that, the remaining members close its containers with the data that they have.
     pub quasi_close_after: Duration,
-    /// Maximum number of replicas that a datanode receives at the same time.
+    /// Maximum number of concurrent inbound replica copies per datanode.
     pub copies_per_datanode: u32,
     /// Time after which a repair that has had no effect is requested again.
     pub repair_within: Duration,
@@ -276,11 +276,10 @@ impl Config {
 /// Multiple of `container_size` at which a container is closed immediately, even if that interrupts
 /// writes. Normal writes to a full container stay far below it.
 const OVERFULL: u64 = 4;
-/// Maximum number of rows that one log entry changes. Such an entry is a few tens of kilobytes
-/// long.
+/// Maximum number of rows changed per log entry, which keeps entries to a few tens of kilobytes.
 const ROWS_PER_PASS: usize = 1000;
-/// Maximum number of deletions that one datanode works on at the same time. Each covers up to a
-/// thousand blocks, so together they take a few seconds.
+/// Maximum number of in-flight deletions per datanode. Each covers up to a thousand blocks, so
+/// together they take a few seconds.
 const DELETIONS_PER_DATANODE: usize = 32;
 /// Maximum number of containers that one lease is spread over. It is large enough to spread all
 /// writers of one OM, and small enough to keep the reply short.

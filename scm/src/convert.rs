@@ -105,7 +105,7 @@ pub(crate) fn token_keys<'a>(rows: impl IntoIterator<Item = &'a (u32, TokenKeyRo
     TokenKeys { keys: rows.into_iter().map(|(id, row)| TokenKey::new(*id, row.secret)).collect() }
 }
 
-/// Endpoints of the datanodes.
+/// Datanode endpoints.
 pub(crate) struct Addresses(BTreeMap<DatanodeId, DatanodeRow>);
 
 impl Addresses {

@@ -107,7 +107,7 @@ impl LeaderState {
 }
 
 /// Returned by a member that is not the leader, or that has only just become the leader. Contains
-/// the endpoint of another leader, if there is one.
+/// the leader's endpoint if another member is known to lead.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct NotLeading(Option<Endpoint>);
 

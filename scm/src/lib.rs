@@ -1,5 +1,5 @@
 //! The Storage Container Manager (SCM) manages datanodes, groups them into pipelines, leases blocks
-//! on their containers, and makes sure that every container keeps its replicas.
+//! on their containers, and makes sure that every container stays fully replicated.
 //!
 //! The replicated state is in `scm-core` rows, which `raft-node` replicates. Only the leader serves
 //! calls, except for `roles`. It receives the heartbeats, keeps a view of the cluster in memory,

@@ -1,4 +1,4 @@
-//! Access to the replicated rows: proposing commands and reading.
+//! Reads the replicated rows and proposes commands.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -11,7 +11,7 @@ use tables::{ReadTables, StorageFault, Table, WriteTables, encode};
 use tracing::error;
 use types::{LogIndex, RequestId};
 
-/// Lets `raft-node` run `scm-core`.
+/// Adapts `scm-core` to the state machine interface of `raft-node`.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct ScmCore;
 
@@ -49,10 +49,10 @@ impl Core for ScmCore {
     }
 }
 
-/// How long a background command waits for its commit. The next pass tries again.
+/// Commit timeout for background commands. After a timeout, the next pass retries.
 const BACKGROUND_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// This member's access to the replicated rows.
+/// This member's handle to the replicated rows.
 #[derive(Debug, Clone)]
 pub(crate) struct Log {
     group: Group,
@@ -60,7 +60,7 @@ pub(crate) struct Log {
     entropy: Arc<dyn Entropy>,
 }
 
-/// Reason why a command has no outcome.
+/// Error returned when a command fails to produce an outcome.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CommandError {
     #[error(transparent)]

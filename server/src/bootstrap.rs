@@ -1,8 +1,8 @@
 //! Creates the root administrator and the accounts, identities, keys and buckets declared in the
 //! configuration. Applying the configuration is idempotent.
 //!
-//! An invalid entry prevents a single server from starting. A valid entry may be impossible to
-//! apply at the moment, for example because the owner of a bucket has been deleted. The server then
+//! An invalid entry prevents a single server from starting. A valid entry may be temporarily
+//! impossible to apply, for example because a bucket's owner has been deleted. The server then
 //! starts anyway and retries this entry. Until that succeeds, the OM's overview reports the reason.
 //! Each entry is applied only once per process, so nothing is restored if it is deleted later.
 
@@ -26,10 +26,10 @@ use types::{BucketAddress, BucketPath, RequestId, VolumeName};
 use crate::welcome::{self, Welcome};
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
-/// Pause before the first retry. It doubles with each retry, up to `MAX_PAUSE`.
+/// Initial retry backoff. Doubles on each retry, up to `MAX_PAUSE`.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const MAX_PAUSE: Duration = Duration::from_secs(300);
-/// Number of problems that the overview reports. One mistake can cause many of them.
+/// Maximum number of problems reported in the overview. A single mistake can cause many.
 const MAX_REPORTED: usize = 100;
 const ACCESS_KEY_LETTERS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 const SECRET_LETTERS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
@@ -58,7 +58,7 @@ fn reason<R: std::fmt::Display + std::fmt::Debug>(error: CallError<R>) -> String
     }
 }
 
-/// Entries of the configuration that have not been applied yet.
+/// Configuration entries that have not been applied yet.
 #[derive(Debug)]
 pub(crate) struct PendingConfig {
     /// Configured key pair of the root administrator. The inner `None` means that a pair is
@@ -69,11 +69,11 @@ pub(crate) struct PendingConfig {
     identities: Vec<EnsureIdentities>,
     kms_keys: Vec<KmsKeyId>,
     buckets: Vec<DesiredBucket>,
-    /// Message to print with a new key pair of the root administrator. `None` prints only the pair.
+    /// Message to print alongside a newly generated root key pair. `None` prints only the pair.
     welcome: Option<Welcome>,
 }
 
-/// Entries that one attempt could not apply.
+/// Entries that failed to apply in an attempt.
 #[derive(Debug, Default)]
 struct ConfigProblems {
     /// Invalid entries. They cannot be applied, regardless of the contents of the store.
@@ -113,8 +113,8 @@ impl PendingConfig {
             && buckets.is_empty()
     }
 
-    /// Applies the entries that can be applied now, and reports the others to the OM. Returns the
-    /// invalid ones.
+    /// Applies as many entries as possible and reports the rest to the OM. Returns the invalid
+    /// entries.
     pub(crate) async fn ensure(
         &mut self,
         om: &OmService,
@@ -171,8 +171,8 @@ impl PendingConfig {
             }
             tokio::select! {
                 () = tokio::time::sleep(pause) => pause = (pause * 2).min(MAX_PAUSE),
-                // Leadership is lost, so the last errors are no longer relevant. After the next
-                // election, retry at once.
+                // Leadership was lost, so the last errors are no longer relevant. After the next
+                // election, retry immediately.
                 _ = leadership.wait_for(|now| !now.is_me) => pause = FIRST_PAUSE,
             }
         }
@@ -224,7 +224,7 @@ async fn ensure_root(
     Ok(())
 }
 
-/// Prints the key pair to standard error instead of the log, because log files are kept.
+/// Prints the key pair to standard error instead of the log, because log files are retained.
 fn show_once(pair: &KeyPair, welcome: Option<Welcome>) {
     match welcome {
         Some(welcome) => welcome.print_with_keys(pair),
@@ -336,7 +336,7 @@ async fn ensure_bucket(
 }
 
 /// Adds a policy that lets everyone read the bucket. An existing policy is kept, because an
-/// administrator may have restricted the access since the first start.
+/// administrator may have restricted access since the first start.
 async fn ensure_public_read(
     om: &dyn Om,
     bucket: &BucketPath,

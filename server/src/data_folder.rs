@@ -14,12 +14,12 @@ use server_config::Config;
 use crate::files;
 use crate::process::Failed;
 
-/// Directories that the first start creates. If none of them exists, the data directory is new.
-/// Every role except the gateway has a log in `raft`.
+/// Directories created on first start. If none of them exists, the data directory is new. Every
+/// role except the gateway has a log in `raft`.
 const MARKS: [&str; 2] = ["raft", "pki"];
 const SEAL_KEY: &str = "seal.key";
 
-/// An open data directory. No other process can open it.
+/// An open, exclusively locked data directory.
 #[derive(Debug)]
 pub(crate) struct DataFolder {
     pub(crate) path: PathBuf,
@@ -49,8 +49,8 @@ impl DataFolder {
         Ok(Self { path, is_new, _lock: lock })
     }
 
-    /// Refuses to start a new single server on disks that still contain the blocks of an earlier
-    /// one, because the namespace of these blocks is missing.
+    /// Refuses to start a new single server on disks that still contain a previous server's blocks,
+    /// because the namespace that references them is missing.
     pub(crate) fn check_disks(&self, disks: &[PathBuf]) -> Result<(), Failed> {
         let Some(disk) = disks.iter().find(|disk| self.is_new && datanode::has_owner(disk)) else {
             return Ok(());

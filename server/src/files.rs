@@ -1,4 +1,4 @@
-//! Secrets and the lock in a data directory.
+//! The data directory's secret files and lock file.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
@@ -7,7 +7,7 @@ use std::path::Path;
 
 pub(crate) use server_config::{private_folder, read_secret, write_durably};
 
-/// Reads a 32-byte secret, or creates it at the first start.
+/// Reads a 32-byte secret, generating it on first start.
 pub(crate) fn secret(path: &Path, entropy: &dyn runtime::Entropy) -> io::Result<[u8; 32]> {
     match read_secret(path) {
         Ok(bytes) => {

@@ -1,5 +1,5 @@
-//! Lifecycle of a process: telemetry, the runtime, the work, and a graceful shutdown on SIGTERM or
-//! SIGINT.
+//! Process lifecycle: sets up telemetry and the runtime, runs the main task, and shuts down
+//! gracefully on SIGTERM or SIGINT.
 
 use std::error::Error;
 use std::future::Future;
@@ -27,8 +27,7 @@ pub(crate) struct Parts {
     pub(crate) faults: Faults,
 }
 
-/// Reports the first fault after which this process must exit: a failed log sync, or damaged
-/// tables.
+/// Reports the first fatal fault: a failed log sync or corrupt tables.
 #[derive(Clone)]
 pub(crate) struct Faults(watch::Sender<Option<String>>);
 
@@ -110,9 +109,8 @@ where
     })
 }
 
-/// Ends the process without a graceful shutdown. Requests in flight can no longer succeed, and
-/// their clients notice at once, because the connections close. Every acknowledged write is on
-/// disk.
+/// Exits without a graceful shutdown. In-flight requests can no longer succeed, and their clients
+/// notice immediately because the connections close. Every acknowledged write is on disk.
 fn end_at_once(fault: &str) -> ExitCode {
     error!(fault, "unrecoverable fault, exiting");
     eprintln!("trioxide: {fault}; exiting. Check the disk before you restart");

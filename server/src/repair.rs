@@ -81,18 +81,19 @@ fn why_not_cut(dir: &Path) -> Result<Option<String>, Failed> {
     // Only members of the replicated roles have this file.
     let instead = if data.join("member").exists() {
         format!(
-            "Delete everything in {folder} and start it: it gets its data from the other members"
+            "Delete everything in {folder}, then restart this member. It will resync from the \
+             other members"
         )
     } else {
         format!(
-            "Move {log} away and start it: the datanode keeps its blocks, and fetches the \
-             missing ones"
+            "Move {log} away, then restart the datanode. It will keep its blocks and fetch any \
+             that are missing"
         )
     };
     Ok(Some(format!(
         "{log} belongs to a member of a cluster, which must not run with an incomplete log. \
-         {instead}. Only if there are no other members, or too few of them to elect a leader, add \
-         --accept-loss. Log entries that no other member has are then lost"
+         {instead}. Use --accept-loss only if there are no other members, or too few to elect a \
+         leader. Log entries that exist only on this member will be lost"
     )))
 }
 

@@ -1,4 +1,4 @@
-//! Checks the settings of the roles when the configuration is loaded, before anything is opened.
+//! Validates each role's settings when the configuration is loaded, before anything is opened.
 
 use std::path::Path;
 

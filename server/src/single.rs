@@ -2,9 +2,9 @@
 //! each block and one write-ahead log.
 //!
 //! Start order: the SCM, which allocates blocks; the datanode, which registers with the SCM; the
-//! OM, which leases blocks from the SCM; the users and buckets that the configuration names; the
-//! listeners. The listeners come last, so a client that can connect finds everything running. The
-//! shutdown order is the reverse.
+//! OM, which leases blocks from the SCM; the configured users and buckets; the listeners. The
+//! listeners come last, so a client that can connect finds everything running. The shutdown order
+//! is the reverse.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -196,7 +196,7 @@ fn own_services(listeners: &[(&str, SocketAddr)]) -> OwnServices {
     ])
 }
 
-/// Endpoint of a member that no other process calls.
+/// Placeholder endpoint for a member that has no peers.
 fn here() -> Endpoint {
     Endpoint("local".to_owned())
 }

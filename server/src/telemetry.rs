@@ -1,4 +1,4 @@
-//! Logs and metrics of this process.
+//! Logging and metrics setup.
 
 use std::time::Duration;
 
@@ -17,11 +17,11 @@ pub(crate) enum TelemetryError {
     Metrics(#[from] metrics_exporter_prometheus::BuildError),
 }
 
-/// Log filter if the configuration has none.
+/// Default log filter.
 const DEFAULT_LEVEL: &str = "info,openraft=warn";
 
-/// Starts logs and metrics. Logs go to standard error, because standard output is for results and
-/// the audit log.
+/// Initializes logging and metrics. Logs go to standard error, because standard output is for
+/// results and the audit log.
 pub(crate) fn start(log: &LogSection) -> Result<PrometheusHandle, TelemetryError> {
     let filter: Targets = log.level.as_deref().unwrap_or(DEFAULT_LEVEL).parse()?;
     let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr);
@@ -37,7 +37,7 @@ pub(crate) fn start(log: &LogSection) -> Result<PrometheusHandle, TelemetryError
     Ok(handle)
 }
 
-/// Counts the panics of all threads and tasks. The process survives most of them, so nothing else
+/// Counts panics across all threads and tasks. The process survives most of them, so nothing else
 /// would alert the operator.
 fn count_panics() {
     let panics = metrics::counter!("process_panics_total");
@@ -52,8 +52,8 @@ fn count_panics() {
 /// every sample until the next scrape, which may never come.
 const UPKEEP: Duration = Duration::from_secs(5);
 
-/// Aggregates histogram samples periodically, so that their memory depends on the number of metrics
-/// and not on the number of samples.
+/// Aggregates histogram samples periodically, so that memory use scales with the number of metrics
+/// rather than the number of samples.
 pub(crate) async fn fold_samples(metrics: PrometheusHandle) {
     loop {
         tokio::time::sleep(UPKEEP).await;

@@ -1,4 +1,4 @@
-//! Listeners for clients, and their TLS certificates.
+//! Client-facing listeners and their TLS certificates.
 
 use std::io;
 use std::net::SocketAddr;
@@ -119,7 +119,7 @@ pub(crate) async fn open(
     Ok(Listener { tcp, tls: Some(tls) })
 }
 
-/// Replaces the certificate whenever the files contain another valid one.
+/// Reloads the certificate whenever the files contain a new, valid one.
 async fn watch_files(
     certificate: Arc<ListenerCertificate>,
     files: Files,
@@ -176,7 +176,8 @@ fn renewed(
 fn expiry_warning(certificate: &ListenerCertificate, now: Timestamp) -> Option<String> {
     if !certificate.is_valid(now) {
         return Some(
-            "clients refuse the certificate, which has expired or is not valid yet: renew it"
+            "clients will reject the certificate because it has expired or is not valid yet: \
+             renew it"
                 .to_owned(),
         );
     }
@@ -190,8 +191,7 @@ fn expiry_warning(certificate: &ListenerCertificate, now: Timestamp) -> Option<S
 struct AlertThrottle(Option<(String, Instant)>);
 
 impl AlertThrottle {
-    /// Returns the fault if it should be logged now: a new fault at once, the same fault once a
-    /// day.
+    /// Returns the fault if it is due to be logged: immediately if new, and once a day thereafter.
     fn due(&mut self, fault: Option<String>) -> Option<String> {
         let Some(fault) = fault else {
             self.0 = None;

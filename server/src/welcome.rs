@@ -1,4 +1,4 @@
-//! Messages for someone who tries Trioxide in a terminal: how to start a server, and how to use it.
+//! Getting-started messages shown in a terminal: how to start a server and how to use it.
 
 use std::io::IsTerminal;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -8,7 +8,7 @@ use om_api::KeyPair;
 
 use server_config::Config;
 
-/// Message of `trioxide` without arguments.
+/// Printed when `trioxide` is run without arguments.
 pub(crate) const HOW_TO_START: &str = "\
 Trioxide is an S3-compatible object store. Start a server that stores its data in ./data:
 
@@ -34,7 +34,7 @@ pub(crate) fn keep_terminal_readable(config: &mut Config) {
     }
 }
 
-/// Welcome message of a single server, with the addresses for clients on this machine.
+/// A single server's welcome message, including the addresses for local clients.
 #[derive(Debug)]
 pub(crate) struct Welcome {
     s3: String,
@@ -45,7 +45,7 @@ pub(crate) struct Welcome {
 }
 
 impl Welcome {
-    /// `s3` and `console` are the addresses of listeners.
+    /// `s3` and `console` are the listen addresses.
     pub(crate) fn new(
         config: &Config,
         region: &gateway::Region,
@@ -102,7 +102,7 @@ impl Welcome {
     }
 }
 
-/// Returns the shell commands that set a key pair.
+/// Returns the shell commands that export a key pair.
 pub(crate) fn exports(KeyPair { access_key, secret_key }: &KeyPair) -> String {
     format!(
         "  export AWS_ACCESS_KEY_ID={access_key}\n  export AWS_SECRET_ACCESS_KEY={}\n",
@@ -110,7 +110,7 @@ pub(crate) fn exports(KeyPair { access_key, secret_key }: &KeyPair) -> String {
     )
 }
 
-/// Returns the URL of a listener for clients on this machine.
+/// Returns the URL at which local clients can reach a listener.
 fn url(listener: SocketAddr, has_tls: bool) -> String {
     let scheme = if has_tls { "https" } else { "http" };
     let mut address = listener;

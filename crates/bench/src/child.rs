@@ -1,4 +1,4 @@
-//! Child processes of the benchmark, which are killed when it ends.
+//! Child processes that are killed when the benchmark ends.
 
 use std::process::{Child, ChildStderr, Command, ExitStatus};
 use std::time::{Duration, Instant};
@@ -27,7 +27,7 @@ impl Started {
         self.0.try_wait().map_err(BenchError::io("checking a child process"))
     }
 
-    /// Waits at most `at_most` for the process to exit. Returns `None` if it is still running.
+    /// Waits up to `at_most` for the process to exit. Returns `None` if it is still running.
     pub(crate) async fn end_within(
         &mut self,
         at_most: Duration,
@@ -51,7 +51,9 @@ impl Started {
             .map_err(BenchError::io("running kill"))?;
         match status.success() {
             true => Ok(()),
-            false => Err(BenchError::Unexpected(format!("kill -{name} {pid} ended with {status}"))),
+            false => {
+                Err(BenchError::Unexpected(format!("kill -{name} {pid} exited with {status}")))
+            }
         }
     }
 }

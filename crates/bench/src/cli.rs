@@ -1,11 +1,11 @@
-//! Command line.
+//! Command-line arguments.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand};
 
-/// Measures an S3 server: its throughput, its latency, and the resources that it uses per request.
+/// Measures an S3 server's throughput, latency and per-request resource usage.
 ///
 /// Without a scenario, this runs the whole suite. `--server target/release/trioxide` starts a new
 /// single-node server for the measurement and stops it afterwards. To measure a running server,

@@ -15,7 +15,7 @@ use tokio::net::TcpStream;
 use crate::error::BenchError;
 use crate::sign::{Canonical, Keys, Signer, payload_hash};
 
-/// Destination of the requests, and the keys for signing them.
+/// Target endpoint and signing credentials.
 #[derive(Debug, Clone)]
 pub(crate) struct Target {
     pub(crate) host: String,
@@ -117,7 +117,7 @@ impl Client {
         Ok(Answer { headers, body_bytes })
     }
 
-    /// Sends a request and returns the body of the response.
+    /// Sends a request and returns the response body.
     pub(crate) async fn fetch(&mut self, ask: &Ask) -> Result<Bytes, BenchError> {
         Ok(self.start(ask).await?.into_body().collect().await?.to_bytes())
     }

@@ -31,8 +31,8 @@ pub(crate) struct Outcome {
     pub(crate) cost: Cost,
 }
 
-/// Runs operations `0..total` with this number of clients, each with a persistent connection. The
-/// first failure aborts the run, because failed requests would distort the results.
+/// Runs operations `0..total` across the given number of clients, each with a persistent
+/// connection. The first failure aborts the run, because failed requests would distort the results.
 pub(crate) async fn drive<O: Operation>(
     target: &Arc<Target>,
     server: &Server,
@@ -81,7 +81,7 @@ pub(crate) async fn drive<O: Operation>(
     Ok(Outcome { took, bytes, latencies, cost })
 }
 
-/// Runs a load without measuring it, to write the data that a scenario needs.
+/// Runs an unmeasured workload to populate the data that a scenario needs.
 pub(crate) async fn prepare<O: Operation>(
     target: &Arc<Target>,
     clients: usize,

@@ -1,4 +1,4 @@
-//! Server that runs only for a measurement.
+//! Launches a temporary server for a benchmark run.
 
 use std::fs::File;
 use std::net::TcpListener;

@@ -89,7 +89,7 @@ impl PlainServer {
             }
             tokio::time::sleep(std::time::Duration::from_millis(25)).await;
         }
-        Err(BenchError::Unexpected("the plain server does not respond".to_owned()))
+        Err(BenchError::Unexpected("the plain server is not responding".to_owned()))
     }
 
     pub(crate) fn pid(&self) -> u32 {

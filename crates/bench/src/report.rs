@@ -1,4 +1,4 @@
-//! Report of a run: the machine and the commit, followed by one line for each measurement.
+//! Benchmark report: the machine and the commit, followed by one line for each measurement.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -19,7 +19,7 @@ pub(crate) struct Report {
     form: Form,
 }
 
-/// Output format: text for people, or JSON for programs.
+/// Output format: human-readable text or JSON.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Form {
     Text,

@@ -39,8 +39,8 @@ pub(crate) struct Signed {
     pub(crate) authorization: String,
 }
 
-/// Signs the requests of one client. It caches the formatted time of the current second, and the
-/// signing key of the current day.
+/// Signs one client's requests, caching the formatted timestamp per second and the signing key per
+/// day.
 #[derive(Debug)]
 pub(crate) struct Signer {
     keys: Keys,

@@ -1,5 +1,4 @@
-//! Access settings of a bucket: its policy, its ACL, its public access block, and its object
-//! ownership setting.
+//! Bucket access settings: policy, ACL, public access block and object ownership.
 //!
 //! Specification:
 //! - <https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketPolicy.html>
@@ -88,7 +87,7 @@ impl OwnershipControls {
     }
 }
 
-/// Text of a policy, exactly as the client sent it. It is parsed when requests are authorized.
+/// Policy text, exactly as the client sent it. Parsed at authorization time.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct BucketPolicy {
     #[n(0)]

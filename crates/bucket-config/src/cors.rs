@@ -25,7 +25,7 @@ pub struct CorsRule {
     /// Case-sensitive patterns with at most one `*`.
     #[n(1)]
     pub allowed_origins: Vec<String>,
-    /// Methods in upper case.
+    /// Uppercase HTTP method names.
     #[n(2)]
     pub allowed_methods: Vec<String>,
     /// Case-insensitive patterns with at most one `*`.

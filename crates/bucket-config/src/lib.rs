@@ -49,7 +49,7 @@ impl ConfigKind {
     }
 }
 
-/// Reason why S3 rejects a document. The client that sent the document sees this message.
+/// Validation error for a configuration document. The message is returned to the client.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, thiserror::Error)]
 pub enum Invalid {
     /// The document does not match its schema: an element is missing, repeated too often or
@@ -90,7 +90,7 @@ pub trait Document: Into<BucketDocument> {
     /// Returns the document if it is of this kind.
     fn from_document(document: BucketDocument) -> Option<Self>;
 
-    /// Checks whether S3 would accept the document, based on the document alone.
+    /// Validates the document against S3's rules, without consulting any bucket state.
     fn validate(&self) -> Result<(), Invalid>;
 }
 

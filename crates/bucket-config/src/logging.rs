@@ -32,7 +32,7 @@ pub enum LogKeyFormat {
     Partitioned(#[n(0)] PartitionDate),
 }
 
-/// Date that is part of a log object's prefix.
+/// Date used to partition log objects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub enum PartitionDate {
@@ -57,8 +57,8 @@ impl PartitionDate {
 
 impl LoggingConfiguration {
     pub(crate) fn check(&self) -> Result<(), Invalid> {
-        // The key of a log object consists of this prefix, more path components, a date and a
-        // unique number. Its length must not exceed the maximum key length.
+        // Log object keys append further path components, a date and a unique number to this
+        // prefix, and must still fit within the key length limit.
         if self.prefix.len() > MAX_PREFIX {
             return Err(Invalid::argument(format!(
                 "The TargetPrefix must not be longer than {MAX_PREFIX} bytes"

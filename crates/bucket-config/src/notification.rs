@@ -178,7 +178,7 @@ impl NotificationTarget {
     }
 }
 
-/// Returns whether this is a valid name for a destination.
+/// Returns whether `name` is a valid destination name.
 pub fn is_destination(name: &str) -> bool {
     (1..=64).contains(&name.len())
         && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_'))

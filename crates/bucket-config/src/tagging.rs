@@ -45,10 +45,10 @@ impl BucketTags {
     }
 }
 
-/// A change to some of a bucket's tags. The other tags do not change.
+/// A partial update of a bucket's tags.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
 pub struct TagChange {
-    /// Tags to add. They replace tags with the same keys.
+    /// Tags to add or overwrite.
     #[n(0)]
     pub set: Vec<Tag>,
     #[n(1)]

@@ -1,4 +1,4 @@
-//! Certificate authority of a cluster.
+//! The cluster's certificate authority (CA).
 //!
 //! Private keys never leave the process that generated them. The CA takes only the public key from
 //! a signing request, so a requester cannot choose its own name or permissions. The SCM stores the
@@ -80,7 +80,7 @@ impl ClusterCa {
             .map_err(|_| IdentityError::Malformed("cannot parse the authority's certificate"))
     }
 
-    /// Returns the certificate and the key. The key is the most sensitive secret of the cluster.
+    /// Returns the certificate and the key. The key is the cluster's most sensitive secret.
     pub fn to_pem(&self) -> Zeroizing<String> {
         let mut pem = Zeroizing::new(self.issuer.key().serialize_pem());
         pem.push_str(&crate::identity::certificate_pem(&self.certificate));
@@ -92,7 +92,7 @@ impl ClusterCa {
     }
 
     /// Signs a certificate for the key in `request`, with the identity `role`/`name`. The caller
-    /// decides whether the requester may have this name.
+    /// decides whether the requester is entitled to this name.
     pub fn sign(
         &self,
         request: &[u8],

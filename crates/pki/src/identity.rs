@@ -1,4 +1,4 @@
-//! Key and certificate of a process, and the file that stores them.
+//! A process's key and certificate, and the file that stores them.
 //!
 //! The key, the chain and the CA certificate share one file that is replaced atomically, so a crash
 //! cannot leave a mismatched key and certificate. [`NodeIdentity::store`] writes a temporary file,
@@ -122,8 +122,7 @@ impl NodeIdentity {
         Self::from_pem(&pem).map(Some)
     }
 
-    /// Replaces the identity in `folder`. When this returns, the new identity survives a power
-    /// failure.
+    /// Replaces the identity in `folder`. The new identity is durable once this returns.
     pub fn store(&self, folder: &Path) -> Result<(), IdentityError> {
         let path = folder.join(Self::FILE);
         let aside = folder.join(format!("{}.new", Self::FILE));
@@ -136,8 +135,8 @@ impl NodeIdentity {
             .mode(0o700)
             .create(folder)
             .map_err(failed("creating", folder))?;
-        // Remove the file that an earlier crash may have left. It could have other permissions, so
-        // this process must create the file itself.
+        // Remove any temporary file left by a crash. It could have the wrong permissions, so it
+        // must be recreated rather than reused.
         match fs::remove_file(&aside) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
                 return Err(failed("removing", &aside)(error));
@@ -190,7 +189,7 @@ impl NodeIdentity {
         self.key.clone_key()
     }
 
-    /// Returns the time at which the certificate expires.
+    /// Returns the certificate's expiry time.
     pub fn expires(&self) -> Timestamp {
         self.ends
     }

@@ -1,5 +1,4 @@
-//! Identities in a cluster: its certificate authority, the certificates of its processes, and TLS
-//! between them.
+//! Cluster PKI: the certificate authority, per-process certificates, and mutual TLS.
 //!
 //! - Every connection between processes uses TLS 1.3 with mutual authentication. A certificate
 //!   names its holder in one URI: `trioxide://<cluster id>/<role>/<name>`. Host names and addresses

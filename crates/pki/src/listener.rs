@@ -1,4 +1,4 @@
-//! TLS for clients, which are not members of the cluster and connect to an `https://` address.
+//! TLS for external clients, which connect over HTTPS and are not cluster members.
 //!
 //! The certificate comes from an authority that the clients trust, and identifies only the server.
 //! Clients authenticate with each request. The certificate is usually replaced every few weeks,
@@ -33,7 +33,7 @@ pub enum CertificateError {
     NotNow,
 }
 
-/// Certificate of a listener. It can be replaced while the listener is in use.
+/// A listener's certificate, which can be replaced at runtime.
 #[derive(Debug)]
 pub struct ListenerCertificate {
     shown: RwLock<Shown>,
@@ -67,7 +67,7 @@ impl Shown {
 }
 
 impl ListenerCertificate {
-    /// Parses a chain and a key in PEM. The listener's own certificate comes first in the chain.
+    /// Parses a PEM-encoded chain and key. The listener's own certificate comes first in the chain.
     pub fn parse(chain: &[u8], key: &[u8]) -> Result<Self, CertificateError> {
         Ok(Self { shown: RwLock::new(Shown::parse(chain, key)?) })
     }

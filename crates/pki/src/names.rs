@@ -91,7 +91,7 @@ impl fmt::Debug for NodeName {
     }
 }
 
-/// Identity of the holder of a certificate.
+/// A certificate holder's identity.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId {
     pub cluster: ClusterId,

@@ -1,4 +1,4 @@
-//! TLS between members, and for new processes that enroll.
+//! TLS between members, and for enrolling processes.
 //!
 //! Only TLS 1.3 is used. Sessions are not resumed, because a resumed session could outlive its
 //! certificate. The ALPN protocol determines the purpose of a connection. If a client offers only
@@ -21,8 +21,8 @@ use crate::identity::{IdentityError, NodeIdentity};
 use crate::verify::{self, Anyone, MembersOnly};
 use crate::{NodeId, PeerRole};
 
-/// Handshake timeout. It is long enough for slow networks, and short enough that unknown peers that
-/// send nothing do not tie up many connections.
+/// Handshake timeout. It is long enough for slow networks, and short enough that idle
+/// unauthenticated peers do not tie up many connections.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Purpose of a connection.
@@ -30,7 +30,7 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 pub enum Protocol {
     /// RPCs between members.
     Rpc,
-    /// Members' requests for new certificates.
+    /// Certificate renewal requests from members.
     Renew,
     /// Enrollment of a process that has only the join token. This is the only protocol without
     /// client certificates.
@@ -125,7 +125,8 @@ impl Tls {
         Arc::clone(&self.current().identity)
     }
 
-    /// Accepts a connection for RPCs from a member, or for enrollment from an unknown process.
+    /// Accepts an RPC connection from a member, or an enrollment connection from an unknown
+    /// process.
     pub async fn accept<IO>(&self, io: IO) -> Result<Accepted<IO>, AcceptError>
     where
         IO: AsyncRead + AsyncWrite + Unpin,
@@ -133,7 +134,7 @@ impl Tls {
         self.accept_one_of(io, &[Protocol::Rpc, Protocol::Renew, Protocol::Enroll]).await
     }
 
-    /// Accepts a connection for block data from a member.
+    /// Accepts a block data connection from a member.
     pub async fn accept_data<IO>(
         &self,
         io: IO,

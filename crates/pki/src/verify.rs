@@ -155,7 +155,7 @@ impl ClientCertVerifier for MembersOnly {
     }
 }
 
-/// Certificate verifier that accepts every server. A process that enrolls cannot verify the server
+/// Certificate verifier that accepts every server. An enrolling process cannot verify the server
 /// until the server has proved that it knows the join token.
 #[derive(Debug)]
 pub(crate) struct Anyone {

@@ -1,4 +1,4 @@
-//! Settings for the Raft groups of a process, their log and their timeouts.
+//! Per-process Raft configuration: group, log and timeout settings.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -13,10 +13,10 @@ use crate::{OpenError, WalOptions};
 #[derive(Debug, Clone)]
 pub struct Timings {
     pub heartbeat: Duration,
-    /// Minimum and maximum of the election timeout. A member that misses three heartbeats asks its
-    /// leader whether it is still the leader. If no response arrives within half of the minimum,
-    /// the member starts an election, and retries with backoff until there is a leader. A leader
-    /// that has not heard from a majority for the maximum timeout stops accepting writes.
+    /// Election timeout range. A member that misses three heartbeats asks its leader whether it is
+    /// still the leader. If no response arrives within half of the minimum, the member starts an
+    /// election, and retries with backoff until there is a leader. A leader that has not heard from
+    /// a majority for the maximum timeout stops accepting writes.
     pub election: std::ops::Range<Duration>,
 }
 
@@ -42,14 +42,14 @@ impl Default for Timings {
     }
 }
 
-/// Determines when the state machine is flushed and how much of the log is kept.
+/// Policy for state machine flushes and log retention.
 #[derive(Debug, Clone)]
 pub struct CompactionPolicy {
     /// Interval between flushes, if there is anything to flush.
     pub flush_every: Duration,
-    /// Flushes earlier once about this many bytes have been applied.
+    /// Approximate number of applied bytes that triggers an early flush.
     pub flush_bytes: u64,
-    /// Purges the log when it has more entries or bytes than this.
+    /// Entry count and byte size thresholds that trigger a log purge.
     pub log_entries: u64,
     pub log_bytes: u64,
     /// Number of entries to keep for followers that are slightly behind. Followers that are further
@@ -78,8 +78,7 @@ pub struct HostConfig {
     pub timings: Timings,
     pub wal: WalOptions,
     pub compaction: CompactionPolicy,
-    /// Maximum total size in bytes of the commands that one group processes at a time. Further
-    /// commands wait.
+    /// Per-group limit on in-flight command bytes. Commands over the limit wait.
     pub proposal_bytes: usize,
     /// Lets a leader serve reads on its own for a short time after a majority has responded to it.
     /// This saves a round trip, but reads can return stale data if the leader's virtual machine is
@@ -104,7 +103,7 @@ impl HostConfig {
         }
     }
 
-    /// Sets every option of openraft explicitly, so that a changed default cannot go unnoticed.
+    /// Sets every openraft option explicitly, so that a changed default cannot go unnoticed.
     #[expect(deprecated, reason = "a struct literal without defaults names every field")]
     pub(crate) fn raft(&self) -> Result<Config, OpenError> {
         let millis = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
@@ -115,7 +114,7 @@ impl HostConfig {
             election_timeout_min: millis(self.timings.election.start),
             election_timeout_max: millis(self.timings.election.end),
             // Send heartbeats even if there is other traffic, because followers need them to detect
-            // that the leader is lost.
+            // leader failure.
             heartbeat_min_interval: Some(0),
             enable_tick: true,
             enable_heartbeat: true,
@@ -150,8 +149,8 @@ impl HostConfig {
             install_snapshot_timeout: 200,
             send_snapshot_timeout: 0,
             snapshot_max_chunk_size: 3 << 20,
-            // These limits are high, because messages and writes are limited elsewhere: by
-            // `LogStore` and by `proposal_bytes`.
+            // These limits are high, because `LogStore` and `proposal_bytes` already bound message
+            // and write sizes.
             max_payload_entries: 4096,
             max_append_entries: Some(4096),
             // Used only by a blocking `add_learner`. This crate calls it without blocking.
@@ -167,7 +166,7 @@ impl HostConfig {
             // Disabled, because sending entries before their batch is complete makes the batches
             // smaller.
             broadcast_submitted_on_append: Some(false),
-            // Capacity for statistics that are disabled at compile time.
+            // Unused: these statistics are compiled out.
             log_stage_capacity: None,
             backoff: "50ms 100ms ...1s".to_owned(),
         };

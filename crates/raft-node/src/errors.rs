@@ -6,7 +6,7 @@ use rpc::{CallError, NotApplied};
 use tables::StorageFault;
 use types::{Endpoint, GroupId, MemberId};
 
-/// Reason why a log or a state machine cannot be opened.
+/// Error opening a log or state machine.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     /// The log is damaged: some of its bytes have changed since they were synced. Opening the log
@@ -22,7 +22,7 @@ pub enum OpenError {
     #[error("{}: the log segment before this one is missing", path.display())]
     MissingSegment { path: PathBuf },
     /// The log, the state and the configuration do not match: for example, a log without its state,
-    /// or the directory of another member.
+    /// or a directory that belongs to another member.
     #[error("{group} in {}: {what}", dir.display())]
     Mismatch { dir: PathBuf, group: GroupId, what: String },
     #[error("{what} {}: {source}", path.display())]
@@ -44,7 +44,7 @@ impl OpenError {
     }
 }
 
-/// Reason why a proposal failed or its outcome is unknown.
+/// Error from a proposal that failed or whose outcome is unknown.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     /// Not applied. Contains the leader, if known.
@@ -60,7 +60,7 @@ pub enum ProposeError {
     /// Not applied: the group is not running.
     #[error("the group has stopped: {0}")]
     Stopped(String),
-    #[error("the command has {bytes} bytes, the limit is {max}")]
+    #[error("the command is {bytes} bytes; the limit is {max}")]
     TooLarge { bytes: usize, max: usize },
     /// Not applied: the queue is full.
     #[error("the group is overloaded, retry later")]
@@ -90,13 +90,13 @@ pub enum BootstrapError {
     /// id.
     #[error("the group already has members")]
     AlreadyInitialized,
-    #[error("the given list of members does not contain this member")]
+    #[error("the member list does not include this member")]
     NotAMember,
     #[error("the group has stopped: {0}")]
     Stopped(String),
 }
 
-/// Reason why a membership change failed.
+/// Error from a membership change.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum MembershipError {
     #[error(transparent)]

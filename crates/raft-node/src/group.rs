@@ -1,4 +1,4 @@
-//! A member of a group: its proposals, reads and status.
+//! The local member of a Raft group: proposals, reads and status.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -32,7 +32,7 @@ mod succession;
 
 pub(crate) type Failure = watch::Sender<Option<String>>;
 
-/// Position of a command in the log, and the result from the state machine.
+/// A command's log position and the result of applying it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Proposed {
     pub index: LogIndex,
@@ -67,7 +67,7 @@ struct Inner {
     leadership: watch::Receiver<Leadership>,
     /// Term of the last successful round of [`reads`] in this process, or zero.
     confirmed_term: AtomicU64,
-    /// Index of the last entry that a flush has made durable.
+    /// Index of the last flushed entry.
     durable: AtomicU64,
     /// Limits the total size of the commands in flight, in units of [`PROPOSAL_UNIT`].
     proposals: Semaphore,
@@ -101,7 +101,7 @@ const MAX_LAG: Duration = Duration::from_secs(5);
 /// How to proceed after a failed write or read.
 enum Refusal {
     /// Not applied, but worth retrying soon: the leader is waiting for its first majority, or an
-    /// election is running.
+    /// election is in progress.
     Retry,
     Final(ProposeError),
 }
@@ -198,7 +198,8 @@ impl Group {
     }
 
     /// Replicates a command and returns the result from the state machine. For a repeated request
-    /// id, this is the result of the first attempt, as long as the state machine remembers it.
+    /// id, this is the result of the first attempt, as long as the state machine still has it
+    /// cached.
     pub async fn propose(
         &self,
         request: Option<RequestId>,
@@ -400,7 +401,7 @@ impl Group {
         self.0.raft.metrics().borrow_watched().running_state.as_ref().err().map(ToString::to_string)
     }
 
-    /// Returns a channel that reports every change of leader.
+    /// Subscribes to leadership changes.
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
         self.0.leadership.clone()
     }
@@ -475,7 +476,7 @@ impl Group {
         if let Err(error) = self.0.raft.shutdown().await {
             tracing::error!(group = %self.0.id, %error, "cannot stop the Raft core");
         }
-        // The flush only makes the next start faster. Without it, the changes are replayed from the
+        // The flush only speeds up the next startup. Without it, the changes are replayed from the
         // log.
         if let Err(fault) = self.flush().await {
             tracing::error!(
@@ -515,10 +516,10 @@ fn leader_of(metrics: &RaftServerMetrics<TypeConfig>) -> Option<(MemberId, Endpo
     Some((MemberId(leader), node.0.clone()))
 }
 
-/// Reports every change of leader, and stops when the Raft core stops.
+/// Publishes leadership changes until the Raft core stops.
 async fn watch_leadership(group: Group, publisher: watch::Sender<Leadership>) {
-    // These metrics change only when the role of a member changes. The full metrics change with
-    // every entry.
+    // These metrics change only when a member's role changes. The full metrics change with every
+    // entry.
     let mut metrics = group.0.raft.server_metrics();
     loop {
         let leadership = {

@@ -1,4 +1,4 @@
-//! All Raft groups of one process, and the parts that they share.
+//! Hosts a process's Raft groups and their shared resources.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -19,7 +19,7 @@ use crate::raft::{
 use crate::wal::{Done, StoredVote, Wal};
 use crate::{HostConfig, OpenError, Progress, RaftTransport, StateMachine};
 
-/// Host of all groups in a process. A clone is another handle to the same log and groups.
+/// Host of all groups in a process. Clones share the same log and groups.
 #[derive(Clone)]
 pub struct RaftHost(Arc<Host>);
 
@@ -42,8 +42,8 @@ impl fmt::Debug for RaftHost {
 }
 
 impl RaftHost {
-    /// Opens the log and reads it. When `shutdown` starts, the groups stop, their state machines
-    /// are flushed, and the log is closed.
+    /// Opens and scans the log. When `shutdown` starts, the groups stop, their state machines are
+    /// flushed, and the log is closed.
     pub async fn open(
         config: HostConfig,
         transport: Arc<dyn RaftTransport>,
@@ -77,7 +77,7 @@ impl RaftHost {
         self.0.wal.groups()
     }
 
-    /// Returns the id of this process's member of a group, if its log exists.
+    /// Returns the local member id for a group, if the group has a log on disk.
     pub fn member_on_disk(&self, group: GroupId) -> Option<MemberId> {
         self.0.wal.head(group).map(|head| MemberId(head.me))
     }
@@ -146,9 +146,9 @@ impl RaftHost {
         Ok(started)
     }
 
-    /// Checks that the log, the state machine and the member belong together, and creates the log
-    /// if there is none. [`Self::start_group`] does this too. Call this method separately to create
-    /// the log before the member can vote.
+    /// Checks that the log, the state machine and the member are consistent with each other, and
+    /// creates the log if there is none. [`Self::start_group`] does this too. Call this method
+    /// separately to create the log before the member can vote.
     pub async fn begin_log(
         &self,
         group: GroupId,
@@ -196,7 +196,7 @@ impl RaftHost {
             %group,
             term = last.term,
             voted,
-            "a repair of the log removed this member's last vote; restoring the term from its last \
+            "a log repair removed this member's last vote; restoring the term from its last \
              entry"
         );
         let vote = StoredVote { term: last.term, leader: last.leader, committed: false };
@@ -256,12 +256,12 @@ impl RaftHost {
         futures_util::future::join_all(handing_over).await;
     }
 
-    /// Returns the service that receives messages from other members, for all groups.
+    /// Returns the RPC service that handles incoming Raft messages for all groups.
     pub fn service(&self) -> Arc<dyn Service> {
         Arc::new(RaftService::new(self.0.config.role, Arc::clone(&self.0.entries)))
     }
 
-    /// Resolves when the log, a group or its state machine has a fault that requires this process
+    /// Resolves when the log, a group or its state machine hits a fault that requires this process
     /// to exit.
     pub async fn failed(&self) -> String {
         let mut log = self.0.wal.failure();

@@ -11,9 +11,9 @@
 //!   has applied the entry in memory.
 //! - The state machine's storage is at most one flush behind. The log keeps every entry that this
 //!   storage lacks.
-//! - Only one thread writes the log. A failed write or sync ends the process ([`RaftHost::failed`])
-//!   and is never retried.
-//! - A request id is applied only once. A repeated request gets the first reply.
+//! - Only one thread writes the log. A failed write or sync terminates the process
+//!   ([`RaftHost::failed`]) and is never retried.
+//! Each request id is applied only once. Retries receive the original reply.
 
 mod config;
 mod errors;

@@ -6,7 +6,7 @@ use types::{LogIndex, RequestId};
 
 use crate::Progress;
 
-/// Committed log entry, as the state machine receives it.
+/// Committed log entry passed to the state machine.
 #[derive(Debug, Clone, Copy)]
 pub struct Entry<'a> {
     pub index: LogIndex,
@@ -24,10 +24,10 @@ pub struct Command<'a> {
 }
 
 /// Replicated state. The methods may block, so they run on the blocking thread pool. `apply` is
-/// called in log order by one caller at a time; `flush` and `snapshot` may run at the same time as
+/// called in log order by one caller at a time; `flush` and `snapshot` may run concurrently with
 /// `apply`.
 ///
-/// A fault from any method stops the group and ends the process.
+/// A fault from any method stops the group and terminates the process.
 pub trait StateMachine: Send + Sync + 'static {
     /// Returns the state that was durable when the storage was opened. The log is replayed from
     /// there.
@@ -46,8 +46,8 @@ pub trait StateMachine: Send + Sync + 'static {
     /// everything up to the last `flush`.
     fn snapshot(&self) -> Result<(Progress, Box<dyn SnapshotSource>), StorageFault>;
 
-    /// Starts to receive a snapshot from another member. The current state does not change until
-    /// the sink's `finish`.
+    /// Starts receiving a snapshot from another member. The current state does not change until the
+    /// sink's `finish` is called.
     fn install(&self) -> Result<Box<dyn SnapshotSink>, StorageFault>;
 
     /// Returns approximately how many applied bytes have not been flushed. A high number triggers
@@ -56,8 +56,8 @@ pub trait StateMachine: Send + Sync + 'static {
         0
     }
 
-    /// Reports a fault that occurred outside of the other methods, such as damage that a reader
-    /// found. Called once per second.
+    /// Reports a fault that occurred outside of the other methods, such as corruption found by a
+    /// reader. Called once per second.
     fn health(&self) -> Result<(), StorageFault> {
         Ok(())
     }
@@ -69,8 +69,8 @@ pub trait StateMachine: Send + Sync + 'static {
         false
     }
 
-    /// Describes the violated invariants that [`Self::check_some`] has found, for an operator.
-    /// `None` means that there are none.
+    /// Returns an operator-facing description of the violations found by [`Self::check_some`], if
+    /// any.
     fn violations(&self) -> Option<String> {
         None
     }
@@ -101,9 +101,8 @@ pub trait Core: Send + Sync + 'static {
         tables: &mut dyn WriteTables,
     ) -> Result<Vec<u8>, StorageFault>;
 
-    /// Called when readers can see the entries after `before`, up to and including `last`. If
-    /// `before` is not the `last` of the previous call, a snapshot has replaced the tables in the
-    /// meantime.
+    /// Called when the entries in `(before, last]` become visible to readers. If `before` is not
+    /// the `last` of the previous call, a snapshot has replaced the tables in the meantime.
     fn applied(&self, _before: LogIndex, _last: LogIndex) {}
 
     /// Tables whose rows [`Self::check_row`] can check.
@@ -124,8 +123,8 @@ pub trait Core: Send + Sync + 'static {
         Ok(())
     }
 
-    /// Adds a description to `found` for each violated invariant that spans several rows. It may
-    /// read all rows several times, so it is called only if there are few.
+    /// Adds a description to `found` for each violated cross-row invariant. It may read all rows
+    /// several times, so it is called only for small tables.
     fn check_all(
         &self,
         _tables: &dyn ReadTables,

@@ -1,4 +1,4 @@
-//! Progress of a state machine, which it stores with its rows.
+//! A state machine's apply progress, persisted alongside its rows.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -40,7 +40,7 @@ impl fmt::Debug for LogPosition {
     }
 }
 
-/// Members of a group, as set by one log entry. During a membership change there are two sets of
+/// Group membership, as recorded in a log entry. During a membership change there are two sets of
 /// voters (joint consensus), otherwise there is one.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct StoredMembers {
@@ -52,7 +52,7 @@ pub(crate) struct StoredMembers {
     pub(crate) nodes: BTreeMap<u64, Endpoint>,
 }
 
-/// Last applied entry and the members at that point. A state machine stores this opaque value in
+/// Last applied entry and the membership at that point. A state machine stores this opaque value in
 /// the same transaction as the rows that it describes, and returns it at the next start.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Progress {

@@ -2,7 +2,7 @@
 
 use types::{Endpoint, LogIndex, MemberId, RaftMember, RaftRole, RaftStatus};
 
-/// Leader of a group, as this member knows it.
+/// This member's view of the group's leader.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Leadership {
     pub leader: Option<(MemberId, Endpoint)>,
@@ -35,7 +35,7 @@ pub struct GroupStatus {
     pub applied: LogIndex,
     /// Last applied entry that is durable in the state machine's storage.
     pub durable: LogIndex,
-    /// Last entry that was removed from the log.
+    /// Last entry purged from the log.
     pub purged: LogIndex,
     /// Last entry that would be included in a snapshot for a follower.
     pub snapshot: LogIndex,
@@ -44,7 +44,7 @@ pub struct GroupStatus {
 }
 
 impl GroupStatus {
-    /// Converts the status to the form that is shown to operators.
+    /// Converts the status to its operator-facing form.
     pub fn to_raft_status(&self, state_digest: Option<String>) -> RaftStatus {
         let member = |m: &MemberStatus| RaftMember {
             id: m.id,

@@ -12,7 +12,7 @@ use runtime::Shutdown;
 use types::{Endpoint, MemberId};
 
 /// Carries Raft messages. It must not deliver a message that was not sent, and should authenticate
-/// peers by certificate. It may lose, delay, repeat and reorder messages.
+/// peers by certificate. It may drop, delay, duplicate and reorder messages.
 #[async_trait]
 pub trait RaftTransport: Send + Sync + 'static {
     async fn call(
@@ -30,7 +30,7 @@ pub trait RaftTransport: Send + Sync + 'static {
     }
 }
 
-/// Transport for groups with one member, which have no peers.
+/// Transport for single-member groups, which have no peers.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct NoPeers;
 
@@ -82,15 +82,14 @@ impl RaftTransport for ConnectTransport {
     }
 }
 
-/// In-memory network for tests and simulations, which can be partitioned.
+/// Partitionable in-memory network for tests and simulations.
 #[derive(Clone, Default)]
 pub struct LocalNetwork(Arc<RwLock<Links>>);
 
 #[derive(Default)]
 struct Links {
     processes: BTreeMap<Endpoint, Process>,
-    /// Broken links, each in one direction: messages from the first to the second endpoint are
-    /// lost.
+    /// Broken one-way links, as `(from, to)` pairs. Messages on these links are dropped.
     cut: BTreeSet<(Endpoint, Endpoint)>,
 }
 
@@ -125,7 +124,7 @@ impl LocalNetwork {
             .insert(endpoint, Process { service, connections: Shutdown::default() });
     }
 
-    /// Simulates the end of a process: its connections break, and new ones are refused.
+    /// Simulates a process exit: its connections break, and new ones are refused.
     pub fn detach(&self, endpoint: &Endpoint) {
         if let Some(process) = self.0.write().processes.remove(endpoint) {
             process.connections.start();
@@ -139,7 +138,7 @@ impl LocalNetwork {
         links.cut.insert((b.clone(), a.clone()));
     }
 
-    /// Breaks all links of one endpoint.
+    /// Cuts all links to and from an endpoint.
     pub fn isolate(&self, endpoint: &Endpoint) {
         let others: Vec<Endpoint> =
             self.0.read().processes.keys().filter(|e| *e != endpoint).cloned().collect();
@@ -179,7 +178,7 @@ impl RaftTransport for LocalTransport {
         let service = service.ok_or_else(unreachable)?;
         let cx =
             CallContext { peer: Peer::Node { role: self.role, name: self.me.to_string() }, ..cx };
-        // The other process continues even if the caller gives up.
+        // The remote handler keeps running even if the caller gives up.
         let answer =
             tokio::spawn(async move { service.handle(method.method, cx, body).await }).await;
         if !self.network.passes(to.1, &self.me) {

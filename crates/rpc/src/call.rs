@@ -1,4 +1,4 @@
-//! Context of a call, and its errors, which say whether a failed call may have been applied.
+//! Call context and call errors. Each error indicates whether the call may have been applied.
 
 use std::fmt;
 use std::time::{Duration, Instant};
@@ -12,7 +12,7 @@ use types::{Endpoint, RequestId};
 pub enum Peer {
     /// Another part of the same process.
     Local,
-    /// Holder of a certificate from this cluster.
+    /// Node that presented a certificate issued by this cluster.
     Node { role: PeerRole, name: String },
 }
 
@@ -36,7 +36,7 @@ pub struct CallContext {
 }
 
 impl CallContext {
-    /// Creates the context of a call that begins in this process.
+    /// Creates the context for a call that originates in this process.
     pub fn local(request_id: RequestId, timeout: Duration) -> Self {
         Self { request_id, deadline: Instant::now() + timeout, peer: Peer::Local }
     }
@@ -70,7 +70,7 @@ pub enum NotApplied {
     Unavailable(String),
 }
 
-/// Failure of a call. `R` is the service's own type for rejections.
+/// Error from a call. `R` is the service's rejection type.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CallError<R> {
     /// The service rejected the request.
@@ -102,7 +102,7 @@ impl<R> CallError<R> {
     }
 }
 
-/// Failure of a call, other than a rejection. A [`crate::Caller`] returns this type instead of
+/// Call error other than a rejection. A [`crate::Caller`] returns this type instead of
 /// [`CallError`], because it does not decode rejections.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CallFault {

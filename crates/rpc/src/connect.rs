@@ -1,4 +1,4 @@
-//! Provides callers for endpoints.
+//! Maps endpoints to callers.
 
 use std::sync::Arc;
 

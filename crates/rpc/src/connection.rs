@@ -32,15 +32,15 @@ const BATCH: usize = 64;
 const LARGE: usize = 64 * 1024;
 /// Timeout for reading what a peer sent before it closed the connection.
 const GOODBYE_TIMEOUT: Duration = Duration::from_millis(500);
-/// Interval between checks for a silent peer.
+/// Interval between liveness checks.
 const TICK: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ConnectionLimits {
     pub(crate) max_frame: usize,
-    /// Maximum number of calls that wait for a reply.
+    /// Maximum number of calls awaiting a reply.
     pub(crate) in_flight: usize,
-    /// Maximum total size in bytes of large requests that wait to be written.
+    /// Maximum total size, in bytes, of large requests queued for writing.
     pub(crate) queued_bytes: usize,
     pub(crate) timeouts: PeerTimeouts,
 }
@@ -67,7 +67,7 @@ struct Queued {
 
 #[derive(Debug, Default)]
 struct Calls {
-    /// Reason why the connection ended. After that, the connection accepts no calls.
+    /// Why the connection closed. Once set, new calls are rejected.
     ended: Option<String>,
     waiting: HashMap<u64, Waiting>,
 }
@@ -89,7 +89,7 @@ enum Stage {
 }
 
 impl Connection {
-    /// Negotiates the protocol with the peer and returns the connection and the future that runs
+    /// Negotiates the protocol with the peer and returns the connection and the future that drives
     /// it.
     pub(crate) async fn open<IO>(
         io: IO,
@@ -145,7 +145,7 @@ impl Connection {
         self.calls.lock().ended.is_some()
     }
 
-    /// Resolves when the connection has ended.
+    /// Resolves when the connection closes.
     pub(crate) async fn ended(&self) {
         // The task that runs the connection holds the other end of the queue and drops it last.
         self.queue.closed().await;
@@ -160,7 +160,7 @@ impl Connection {
         let length = request_length(body.len());
         if length > self.max_request {
             let why = format!(
-                "the request has {length} bytes, but {} accepts only {}",
+                "the request is {length} bytes, but {} accepts only {}",
                 self.endpoint, self.max_request
             );
             return Err(CallFault::NotApplied(NotApplied::Refused(why)));
@@ -303,7 +303,7 @@ impl Connection {
     fn take(&self, frame: Frame) -> Result<(), End> {
         match frame {
             Frame::Reply { call, outcome } => {
-                // If the call was abandoned, no caller waits for its reply.
+                // If the call was abandoned, there is no caller to deliver the reply to.
                 let waiting = self.calls.lock().waiting.remove(&call);
                 if let Some(waiting) = waiting {
                     let _ = waiting.answer.send(outcome);

@@ -22,13 +22,14 @@ use types::Endpoint;
 use crate::pool::jittered;
 use crate::{CallContext, CallFault, Caller, Connect, MethodId, NotApplied, Reply};
 
-/// Timeout of the first attempt. It is longer than any healthy call takes, but short enough to fail
-/// over quickly from an unresponsive leader. Later attempts of the same call get more time, so that
-/// slow operations can still finish.
+/// Timeout for the first attempt. It is longer than any healthy call takes, but short enough to
+/// fail over quickly from an unresponsive leader. Later attempts of the same call get more time, so
+/// that slow operations can still finish.
 const FIRST_TRY: Duration = Duration::from_secs(2);
 
-/// A call with an unknown outcome is retried only within this time after it started. Services
-/// remember replies for a limited time, and would execute the request again if a retry came later.
+/// A call with an unknown outcome is retried only within this window, measured from the start of
+/// the call. Services cache replies for a limited time, and would execute the request again if a
+/// retry came later.
 pub const RETRY_WITHIN: Duration = Duration::from_secs(8);
 
 /// Initial backoff after all members were tried without success. It doubles with each round, up to
@@ -99,13 +100,13 @@ impl Unanswered {
     }
 }
 
-/// Progress of one call through its attempts.
+/// Retry state for a single call.
 struct RetryState {
     members: usize,
     tries: u32,
     /// Number of consecutive members that were unavailable.
     unavailable: usize,
-    /// Number of consecutive attempts without a result. After a full round, the call pauses.
+    /// Number of consecutive attempts without a result. After a full round, the call backs off.
     fruitless: usize,
     rounds: u32,
     /// Reason why the outcome of an attempt is unknown. If there was such an attempt, the call may
@@ -119,9 +120,9 @@ struct RetryState {
 enum Next {
     /// The call ends with this outcome.
     End(Result<Reply, CallFault>),
-    /// Ask this member, which may be the leader.
+    /// Try this member, which may be the leader.
     Follow(Endpoint),
-    /// Ask the next member.
+    /// Try the next member.
     Rotate,
 }
 
@@ -179,8 +180,8 @@ impl RetryState {
         Next::Rotate
     }
 
-    /// Returns the pause before the next attempt. Returns `None` if this round has not tried every
-    /// member yet.
+    /// Returns the backoff before the next attempt. Returns `None` if this round has not tried
+    /// every member yet.
     fn pause(&mut self) -> Option<Duration> {
         if self.fruitless < self.members.max(1) {
             return None;

@@ -1,7 +1,7 @@
 //! Remote procedure calls (RPCs) between processes: typed methods over multiplexed connections with
 //! mutual authentication.
 //!
-//! The `api` package of a role declares its methods once with [`service!`]. The macro generates the
+//! Each role's `api` package declares its methods once with [`service!`]. The macro generates the
 //! trait, a client that implements the trait over any [`Caller`], and a server that exposes any
 //! implementation as a [`Service`]. Within one process, callers use the trait object directly,
 //! without any encoding.
@@ -10,7 +10,7 @@
 //! each endpoint. [`LeaderCaller`] finds the leader among the members of a replicated service.
 //!
 //! Every call carries a [`CallContext`] with the caller, the request id and the deadline.
-//! [`CallError`] says what is known about a failed call.
+//! [`CallError`] indicates whether a failed call may have been applied.
 
 mod call;
 mod connect;

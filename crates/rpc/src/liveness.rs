@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-/// Timeouts for a silent peer. A process that is suspended or whose machine is down neither
-/// responds nor refuses connections, so only a timeout can detect it.
+/// Keepalive timeouts. A process that is suspended or whose machine is down neither responds nor
+/// refuses connections, so only a timeout can detect it.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct PeerTimeouts {
     /// How long a peer may be silent before it is pinged.
@@ -12,7 +12,7 @@ pub(crate) struct PeerTimeouts {
     pub(crate) answer: Duration,
 }
 
-/// Tracks whether the peer of a connection still responds. All methods take the current time as an
+/// Tracks whether a connection's peer is still responsive. All methods take the current time as an
 /// argument, so that tests can control it.
 #[derive(Debug)]
 pub(crate) struct Liveness {

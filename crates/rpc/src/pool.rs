@@ -1,5 +1,5 @@
-//! Connection pool with one connection to each process. The first call opens the connection, and
-//! the first call after a failure opens it again.
+//! Connection pool with one connection per peer. Connections are opened lazily and reopened by the
+//! first call after a failure.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -31,7 +31,7 @@ pub struct PoolOptions {
     pub max_frame: usize,
     /// Maximum number of calls in flight per endpoint. Further calls wait.
     pub in_flight: usize,
-    /// Maximum total size in bytes of the large requests that wait to be written to one endpoint.
+    /// Maximum total size, in bytes, of large requests queued for one endpoint.
     pub queued_bytes: usize,
     /// How long a peer may be silent before it is pinged.
     pub quiet: Duration,
@@ -60,7 +60,7 @@ const BACK_OFF: Duration = Duration::from_millis(50);
 /// available again.
 const MAX_BACK_OFF: Duration = Duration::from_secs(1);
 
-/// All connections of a process, shared by all clones. They are closed when the given shutdown
+/// A process's outgoing connections, shared by all clones. They are closed when the given shutdown
 /// starts, or when the last clone and the last caller are dropped.
 #[derive(Debug, Clone)]
 pub struct Pool {
@@ -87,8 +87,8 @@ impl Pool {
         Self { shared, links: Arc::default() }
     }
 
-    /// Returns a view of this pool that calls only processes of `role`. If a process of another
-    /// role responds at an endpoint, the call is not made.
+    /// Returns a view of this pool that calls only processes of `role`. Calls to a peer with any
+    /// other role fail without being sent.
     pub fn expecting(&self, role: PeerRole) -> RolePool {
         RolePool { pool: self.clone(), role }
     }
@@ -111,7 +111,7 @@ impl Connect for Pool {
     }
 }
 
-/// View of a [`Pool`] for the processes of one role.
+/// View of a [`Pool`] restricted to peers with a given role.
 #[derive(Debug, Clone)]
 pub struct RolePool {
     pool: Pool,
@@ -180,7 +180,7 @@ enum State {
     },
 }
 
-/// Outcome of an attempt; `None` while it is in progress.
+/// Outcome of a connection attempt; `None` while it is in progress.
 type Attempt = watch::Receiver<Option<Result<Arc<Connection>, String>>>;
 
 impl Link {
@@ -230,8 +230,8 @@ impl Link {
         }
     }
 
-    /// Starts an attempt in its own task, because several callers may wait for it, and any of them
-    /// may give up.
+    /// Starts a connection attempt in its own task, because several callers may wait for it, and
+    /// any of them may give up.
     fn start_attempt(self: &Arc<Self>, failures: u32) -> Attempt {
         let (done, attempt) = watch::channel(None);
         let link = Arc::clone(self);

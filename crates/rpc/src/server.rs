@@ -1,9 +1,9 @@
-//! Server side: accepts connections from members and passes each request to its service.
+//! Server side: accepts connections from members and dispatches each request to its service.
 //!
 //! Each request is read completely and then handled in its own task. Tasks start in the order in
 //! which requests arrive, and replies are sent as soon as they are ready. The connection's
-//! certificate identifies the caller. On shutdown, no new work starts, running requests are
-//! completed, and then the connections close.
+//! certificate identifies the caller. On shutdown, no new work starts, in-flight requests are
+//! drained, and then the connections close.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -25,7 +25,7 @@ use crate::stream::{Batch, FrameReader, StreamError};
 use crate::wire::{Frame, HARD_CAP, Hello, Request, reply_length};
 use crate::{CallContext, CallFault, NotApplied, Peer, Reply, Service};
 
-/// Limits of one listener.
+/// Per-listener limits.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
     /// Maximum number of connections, including those that are still in the handshake.
@@ -34,10 +34,10 @@ pub struct Limits {
     pub in_flight: usize,
     /// Maximum size of a received frame in bytes, capped at 64 MiB.
     pub max_frame: usize,
-    /// Idle timeout: a connection is closed if it is silent for this long or does not accept
-    /// replies. Callers send pings far more often.
+    /// Idle timeout: a connection is closed if it sends nothing, or stops reading replies, for this
+    /// long. Callers send pings far more often.
     pub idle: Duration,
-    /// Maximum time that a shutdown waits for running requests.
+    /// Maximum time to drain in-flight requests at shutdown.
     pub drain: Duration,
 }
 
@@ -98,7 +98,7 @@ impl fmt::Debug for Services {
     }
 }
 
-/// Serves until shutdown has started and all running requests have completed.
+/// Serves until shutdown, then drains in-flight requests.
 pub async fn serve(listener: TcpListener, tls: Tls, services: Services, shutdown: Shutdown) {
     let services = Arc::new(services);
     let slots = Arc::new(Semaphore::new(services.limits.connections));
@@ -121,7 +121,7 @@ pub async fn serve(listener: TcpListener, tls: Tls, services: Services, shutdown
     }
     drop(listener);
     if !connections.drained(services.limits.drain + Duration::from_secs(1)).await {
-        warn!("some connections were still in use at the end of the shutdown timeout");
+        warn!("some connections were still active when the shutdown timeout expired");
     }
 }
 
@@ -133,8 +133,8 @@ async fn accept(
     match listener.accept().await {
         Ok((tcp, from)) => Some((tcp, from, slot)),
         Err(error) => {
-            // The process probably has no free file descriptors. Pause before the next attempt, to
-            // avoid a busy loop.
+            // The process has probably run out of file descriptors. Pause before the next attempt,
+            // to avoid a busy loop.
             error!(%error, "cannot accept a connection");
             tokio::time::sleep(Duration::from_millis(100)).await;
             None
@@ -247,7 +247,7 @@ where
             ended = answering.read(&mut reader, shutdown) => ended,
             ended = &mut writing => return ended,
         };
-        // The writer ends on its own once it has written everything.
+        // The writer exits on its own once it has written everything.
         drop(answering);
         match (ended, timeout(GOODBYE_TIMEOUT, writing).await) {
             (Ended::Shutdown, Ok(Ended::Shutdown)) => Ended::Shutdown,
@@ -363,7 +363,7 @@ impl ErrorContext<'_> {
                 error!(?method, %request_id, "a service panicked");
                 Err(CallFault::Unknown("the service failed during this call".to_owned()))
             });
-            // If the connection has ended, nobody waits for the reply.
+            // If the connection has closed, the reply is discarded.
             let _ =
                 replies.send(Frame::Reply { call, outcome: limit_reply(outcome, max_reply) }).await;
             drop(permit);
@@ -380,7 +380,7 @@ impl ErrorContext<'_> {
         let _ = self.replies.send(frame).await;
     }
 
-    /// Refuses new requests until the running ones are completed.
+    /// Rejects new requests while in-flight requests drain.
     async fn drain<R>(&self, reader: &mut FrameReader<R>) -> Ended
     where
         R: AsyncRead + Unpin,
@@ -421,7 +421,7 @@ fn limit_reply(outcome: Result<Reply, CallFault>, max_reply: usize) -> Result<Re
     match &outcome {
         Ok(Reply::Done(body) | Reply::Rejected(body)) if reply_length(body.len()) > max_reply => {
             Err(CallFault::Unknown(format!(
-                "the reply has {} bytes, more than the caller accepts",
+                "the reply is {} bytes, more than the caller accepts",
                 body.len()
             )))
         }

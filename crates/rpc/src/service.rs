@@ -1,5 +1,5 @@
-//! Calls in untyped form (a method number and encoded bytes), and the macro that generates typed
-//! clients and servers.
+//! Untyped calls (a method number and encoded bytes), and the macro that generates typed clients
+//! and servers.
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -14,7 +14,7 @@ pub struct MethodId {
     pub method: u8,
 }
 
-/// Encoded reply of a service.
+/// Encoded service reply.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reply {
     Done(Bytes),

@@ -11,7 +11,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use crate::wire::{Frame, FrameError};
 
-/// Minimum space for one read: the size of a TLS record.
+/// Minimum buffer space for one read: the size of a TLS record.
 const READ_STEP: usize = 16 * 1024;
 /// Maximum number of slices in one write, enough for 32 frames with bodies. More slices would not
 /// help, because TLS accepts only 64 KiB at a time.
@@ -46,11 +46,11 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
         Frame::take(&mut self.buffer, self.cap, Instant::now())
     }
 
-    /// Waits for more bytes. No data is lost if the future is dropped.
+    /// Waits for more bytes. Cancel safe: no data is lost if the future is dropped.
     pub(crate) async fn fill(&mut self) -> Result<(), StreamError> {
         let missing = Frame::missing(&self.buffer, self.cap)?;
         // Grow the buffer by at least `READ_STEP`, so that a long frame takes few reads. Beyond
-        // that, at most double it, so that a peer cannot make this process allocate much memory
+        // that, at most double it, so that a peer cannot make this process allocate a large buffer
         // merely by declaring a large length.
         self.buffer.reserve(missing.min(self.buffer.len()).max(READ_STEP));
         match self.io.read_buf(&mut self.buffer).await? {

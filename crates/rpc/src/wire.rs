@@ -1,4 +1,4 @@
-//! Encodes and decodes the frames of a connection.
+//! Wire format: frame encoding and decoding.
 //!
 //! ```text
 //! frame     = length u32 | kind u8 | rest
@@ -17,8 +17,8 @@
 //! - A goodbye is the last frame that a service sends. It means that the service has replied to
 //!   every request that it started.
 //!
-//! Any other input ends the connection. A length above the limit is refused before any further byte
-//! is read, so a peer cannot make this process allocate memory for data that it never sends.
+//! Any other input closes the connection. A length above the limit is refused before any further
+//! byte is read, so a peer cannot make this process allocate memory for data that it never sends.
 
 use std::time::{Duration, Instant};
 
@@ -32,7 +32,7 @@ use crate::{CallFault, MethodId, NotApplied, Reply};
 /// with many entries. Bulk data uses other connections.
 pub(crate) const HARD_CAP: usize = 64 * 1024 * 1024;
 
-/// Version of the protocol, which both ends must agree on. Numbers are never reused.
+/// Protocol version, which both ends must agree on. Numbers are never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u16)]
 pub enum ProtocolVersion {
@@ -49,7 +49,7 @@ impl ProtocolVersion {
     }
 }
 
-/// Capabilities of one end of a connection.
+/// Capabilities advertised by one end of a connection.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct Hello {
     #[n(0)]
@@ -115,7 +115,7 @@ pub(crate) struct Request {
     pub(crate) body: Bytes,
 }
 
-/// Reason why a connection cannot continue.
+/// Fatal protocol error on a connection.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum FrameError {
     #[error("a frame of {length} bytes, above the limit of {cap}")]
@@ -222,7 +222,7 @@ impl Frame {
         Self::parse(bytes.split_to(length).freeze(), now).map(Some)
     }
 
-    /// Returns how many bytes are missing from the frame at the start of `bytes`.
+    /// Returns how many more bytes are needed to complete the frame at the start of `bytes`.
     pub(crate) fn missing(bytes: &BytesMut, cap: usize) -> Result<usize, FrameError> {
         let whole =
             announced_length(bytes, cap)?.map_or(LENGTH_BYTES, |length| LENGTH_BYTES + length);
@@ -324,7 +324,7 @@ fn outcome_from_wire(status: u8, body: Bytes) -> Result<Result<Reply, CallFault>
             // Even if a newer version sends an unknown reason, the status alone proves that the
             // call was not applied.
             Err(_) => {
-                NotApplied::Unavailable("for a reason that this version does not know".to_owned())
+                NotApplied::Unavailable("for a reason not recognized by this version".to_owned())
             }
         })),
         3 => Err(CallFault::Unknown(String::from_utf8_lossy(&body).into_owned())),

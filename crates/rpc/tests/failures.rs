@@ -1,5 +1,5 @@
-//! Tests of what callers know when a connection fails. "Not applied" guarantees that the service
-//! never saw the request.
+//! Tests the errors that callers see when a connection fails. "Not applied" guarantees that the
+//! service never saw the request.
 
 mod common;
 

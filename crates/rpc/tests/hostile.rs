@@ -13,7 +13,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use types::Endpoint;
 
-/// Valid hello frame of protocol version 1.
+/// Valid hello frame for protocol version 1.
 const HELLO: &[u8] = &[0, 0, 0, 9, 1, 0x83, 1, 1, 0x1a, 1, 0, 0, 0];
 
 async fn ends(stream: &mut (impl AsyncRead + Unpin)) {

@@ -16,7 +16,7 @@ pub trait Clock: Send + Sync + fmt::Debug {
     fn now(&self) -> Timestamp;
 
     /// Returns the monotonic time, for measuring durations such as the age of a cached value or the
-    /// remaining time of a lease.
+    /// time left on a lease.
     fn steady(&self) -> SteadyTime;
 
     /// Returns an ID that changes when the machine restarts, but not when only the process
@@ -29,7 +29,7 @@ pub trait Clock: Send + Sync + fmt::Debug {
         0
     }
 
-    /// Returns whether the clock of another machine disagrees with [`Self::now`].
+    /// Returns whether another machine's clock disagrees with [`Self::now`].
     fn is_disputed(&self) -> bool {
         false
     }
@@ -67,7 +67,7 @@ fn boot_id() -> Option<u64> {
     u64::from_str_radix(&digits, 16).ok()
 }
 
-/// Clocks that move only when a test moves them.
+/// A manually advanced clock for tests.
 #[derive(Debug, Default)]
 pub struct ManualClock {
     wall: AtomicU64,

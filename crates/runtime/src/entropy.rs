@@ -1,4 +1,5 @@
-//! Random numbers. Roles get their source as an argument, so that simulations are reproducible.
+//! Random numbers. The random source is injected into each role, so that simulations are
+//! reproducible.
 
 use std::fmt;
 
@@ -36,7 +37,7 @@ impl Entropy for SystemEntropy {
     }
 }
 
-/// Random number generator that returns the same numbers for the same seed.
+/// Deterministic, seeded random number generator.
 #[derive(Debug)]
 pub struct SeededEntropy(Mutex<StdRng>);
 

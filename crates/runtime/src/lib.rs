@@ -1,7 +1,7 @@
 //! Infrastructure for every process: clocks, random numbers, shutdown and background services.
 //!
-//! Cores do not use this package. Roles get these components as constructor arguments, so that a
-//! simulation can replace them.
+//! Cores do not use this package. Roles receive these components as constructor arguments, so that
+//! a simulation can replace them.
 
 mod clock;
 mod entropy;

@@ -15,9 +15,9 @@ const MOUNTS: &str = "/proc/self/mountinfo";
 /// Mounted file system.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mount {
-    /// Type of the file system, such as `ext4`.
+    /// File system type, such as `ext4`.
     pub kind: String,
-    /// Major and minor number of its device, such as `8:1`.
+    /// Major and minor device numbers, such as `8:1`.
     pub device: String,
     pub options: Vec<String>,
 }

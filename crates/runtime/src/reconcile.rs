@@ -54,7 +54,7 @@ pub trait Reconcile: Send + 'static {
     async fn pass(&mut self, now: Timestamp) -> Result<PassStatus<Self::Report>, PassError>;
 }
 
-/// Status of a service, for `GET /status`.
+/// A service's status, for `GET /status`.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct ReconcileStatus {
     pub passes: u64,
@@ -64,7 +64,7 @@ pub struct ReconcileStatus {
     pub last_report: Option<serde_json::Value>,
 }
 
-/// Background services of a role. Starts them, wakes them up, and reports their status.
+/// A role's background services. Starts them, wakes them up, and reports their status.
 #[derive(Debug, Clone)]
 pub struct Reconcilers {
     clock: Arc<dyn Clock>,
@@ -110,8 +110,8 @@ impl Reconcilers {
         });
     }
 
-    /// Starts the next pass of a service without waiting for the pause to end. Has no effect if the
-    /// service is not running in this process.
+    /// Wakes a service so that its next pass starts immediately. Has no effect if the service is
+    /// not running in this process.
     pub fn wake(&self, name: &str) {
         if let Some(service) = self.services.lock().get(name) {
             service.wakeup.notify_one();

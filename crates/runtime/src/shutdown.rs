@@ -1,4 +1,4 @@
-//! Shutdown of a process: a signal to all of its tasks, and a way to wait until they have ended.
+//! Graceful shutdown: signals all of a process's tasks and waits for them to finish.
 
 use std::future::Future;
 use std::task::Poll;
@@ -19,7 +19,7 @@ pub async fn wait_for_signal(kinds: &[SignalKind]) {
     .await;
 }
 
-/// Shutdown signal and the tasks that it ends. All clones share the same signal and tasks.
+/// Shutdown signal and the tasks it controls. All clones share the same signal and tasks.
 #[derive(Debug, Clone, Default)]
 pub struct Shutdown {
     token: CancellationToken,
@@ -27,8 +27,8 @@ pub struct Shutdown {
 }
 
 impl Shutdown {
-    /// Returns a child shutdown for a part of the process. It can start on its own, and it always
-    /// starts when this shutdown starts.
+    /// Returns a child shutdown for a subsystem. The child can be triggered independently, and is
+    /// always triggered along with its parent.
     pub fn child(&self) -> Self {
         Self { token: self.token.child_token(), tasks: TaskTracker::new() }
     }
@@ -66,7 +66,7 @@ impl Shutdown {
         self.tasks.spawn(async move { token.run_until_cancelled(task).await })
     }
 
-    /// Waits at most `at_most` for all tasks to end. Returns `false` if some are still running.
+    /// Waits up to `at_most` for all tasks to finish. Returns `false` if some are still running.
     pub async fn drained(&self, at_most: Duration) -> bool {
         self.tasks.close();
         tokio::time::timeout(at_most, self.tasks.wait()).await.is_ok()

@@ -10,8 +10,8 @@ mod record;
 pub use memory::MemoryTables;
 pub use record::{decode, encode};
 
-/// Table of a core. Its number is part of the stored data and must never be reused. Its name is
-/// only for display.
+/// One of a core's tables. Its number is persisted and must never be reused. Its name is only for
+/// display.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Table {
     pub id: u8,
@@ -34,7 +34,7 @@ pub enum Visit {
     Stop,
 }
 
-/// Callback for one row, with its key and value. It returns the next step of the scan.
+/// Per-row callback. Receives the key and value, and returns the scan's next step.
 pub type Visitor<'a> = dyn FnMut(&[u8], &[u8]) -> Result<Visit, StorageFault> + 'a;
 
 pub trait ReadTables {

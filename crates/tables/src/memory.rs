@@ -1,4 +1,4 @@
-//! Tables in memory, for tests and simulations of a core.
+//! In-memory tables for testing and simulating cores.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -13,8 +13,8 @@ pub struct MemoryTables {
 }
 
 impl MemoryTables {
-    /// Returns the total number of seeks by scans and gets. Tests use it to measure the cost of a
-    /// query.
+    /// Returns the total number of seeks performed by scans and gets. Tests use it to measure the
+    /// cost of a query.
     pub fn seeks(&self) -> u64 {
         self.seeks.get()
     }

@@ -2,7 +2,7 @@
 //!
 //! A core must not use clocks, random numbers, files, tasks, or iteration orders that differ
 //! between processes. It must not depend on crates that provide them. Its own `clippy.toml` must
-//! ban such functions and types of the standard library, with a reason for each ban.
+//! ban the corresponding standard library functions and types, with a reason for each ban.
 
 use std::collections::BTreeSet;
 

@@ -16,7 +16,7 @@ fn every_source_file_that_the_architecture_names_exists() {
     let text = std::fs::read_to_string(workspace.root.join("ARCHITECTURE.md")).expect("reads");
     let named: Vec<&str> = quoted(&text).filter(|word| word.ends_with(".rs")).collect();
     assert!(named.len() > 20, "{named:?}");
-    // Some paths are relative to a package that the surrounding sentence names.
+    // Some paths are relative to a package mentioned in the surrounding sentence.
     let exists = |name: &&str| sources.iter().any(|path| path.ends_with(Path::new(name)));
     let gone: Vec<_> = named.into_iter().filter(|name| !exists(name)).collect();
     assert!(gone.is_empty(), "not in the tree: {gone:?}");

@@ -202,7 +202,7 @@ fn the_packages_and_their_tests_have_no_cycle() {
     assert_eq!(cycle(workspace.packages.keys().map(String::as_str), knows), None);
 }
 
-/// Returns the packages or modules of a dependency cycle, if there is one.
+/// Returns the packages or modules that form a dependency cycle, if there is one.
 pub(crate) fn cycle<'a>(
     names: impl Iterator<Item = &'a str>,
     knows: impl Fn(&str) -> Vec<&'a str>,

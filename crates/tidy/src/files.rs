@@ -8,8 +8,8 @@ use crate::workspace::Workspace;
 /// separate modules.
 const MAX_LINES: usize = 700;
 
-/// Returns whether the file contains the tests of a module in another file. The module's
-/// documentation covers both.
+/// Returns whether the file is an out-of-line test module. The parent module's documentation covers
+/// both.
 fn is_sibling_tests(path: &Path) -> bool {
     path.file_name().is_some_and(|name| name == "tests.rs")
 }

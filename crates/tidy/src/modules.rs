@@ -42,7 +42,7 @@ fn the_modules_of_a_package_have_no_import_cycle() {
     assert!(cyclic.is_empty(), "move the items that cause these cycles: {cyclic:#?}");
 }
 
-/// Imports of a package.
+/// A package's internal imports.
 #[derive(Debug, Default)]
 struct Imports {
     /// Top-level modules, and the names that each of them imports from the root module.
@@ -66,7 +66,7 @@ impl Imports {
         })
     }
 
-    /// Reads the code of a module. `folder` contains the files of its submodules.
+    /// Scans a module's code. `folder` contains its submodule files.
     fn visit(&mut self, code: TokenStream, module: &[String], folder: &Path) {
         let code: Vec<TokenTree> = code.into_iter().collect();
         let mut rest = code.as_slice();
@@ -166,7 +166,7 @@ fn is_colon(token: &TokenTree) -> bool {
     token.to_string() == ":"
 }
 
-/// Collects the last name of each path in a `use`, or the name after `as`.
+/// Collects the last segment of each path in a `use`, or the name after `as`.
 fn collect_names(path: &[TokenTree], names: &mut Vec<String>) {
     for (index, token) in path.iter().enumerate() {
         let next = path.get(index + 1).map(ToString::to_string);

@@ -129,7 +129,7 @@ impl Acl {
     }
 }
 
-/// Predefined ACLs that a request can name in `x-amz-acl`.
+/// Predefined ACLs that a request can specify in `x-amz-acl`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub enum CannedAcl {
@@ -196,7 +196,7 @@ impl CannedAcl {
     }
 }
 
-/// A grantee in a request, which has not been resolved to a user yet.
+/// A grantee as specified in a request, not yet resolved to a user.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub enum GranteeName {
     #[n(0)]

@@ -6,7 +6,7 @@ use minicbor::{Decode, Encode};
 
 use crate::ObjectId;
 
-/// Algorithms of S3's `x-amz-checksum-…` headers.
+/// Algorithms for S3's `x-amz-checksum-…` headers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[cbor(index_only)]
 pub enum ChecksumAlgorithm {
@@ -164,7 +164,7 @@ impl fmt::Debug for Md5 {
 pub struct ETag {
     #[n(0)]
     pub md5: Md5,
-    /// Number of parts of a multipart object. `None` for an object that was uploaded in one
+    /// Number of parts in a multipart object. `None` for an object that was uploaded in one
     /// request.
     #[n(1)]
     pub parts: Option<u16>,

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-/// A precondition that failed. The error response names it.
+/// A failed precondition, as reported in the error response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[cbor(index_only)]
 pub enum Precondition {

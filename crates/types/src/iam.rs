@@ -122,7 +122,7 @@ pub enum IamValue {
     Fields(#[n(0)] Vec<(String, IamValue)>),
     #[n(3)]
     List(#[n(0)] Vec<IamValue>),
-    /// Entries that each have a `key` and a `value`.
+    /// A list of `key`/`value` entries.
     #[n(4)]
     Map(#[n(0)] Vec<IamValue>),
 }

@@ -27,9 +27,9 @@ ids! {
     /// Identifies a bucket. IDs are never reused: a new bucket inherits nothing from a deleted one
     /// of the same name.
     BucketId(u64) = "bucket-";
-    /// Identifies an uploaded object or part. Rows of keys and parts refer to it by this ID.
+    /// Identifies an uploaded object or part. Key and part rows refer to it by this ID.
     ObjectId(u64) = "object-";
-    /// Identifies a container of blocks, the unit that is replicated, closed and repaired.
+    /// Identifies a container of blocks, the unit of replication, closing and repair.
     ContainerId(u64) = "container-";
     /// Identifies a pipeline: the datanodes that together accept writes to a container, and their
     /// Raft group.
@@ -49,7 +49,7 @@ impl BucketId {
     /// uses the highest bit.
     const FILE_SYSTEM: u64 = 1 << 63;
 
-    /// Returns the ID of the file system bucket that a log entry creates.
+    /// Returns the ID of the file system bucket created by the given log entry.
     pub fn for_file_system(log: LogIndex) -> Self {
         Self(log.0 | Self::FILE_SYSTEM)
     }
@@ -74,8 +74,8 @@ impl RequestId {
         Self { high: (value >> 64) as u64, low: value as u64 }
     }
 
-    /// Returns the ID of the client's request. Internal calls made for this request have IDs that
-    /// differ from it only in the last 24 bits.
+    /// Returns the ID of the originating client request. Internal calls made for this request have
+    /// IDs that differ from it only in the last 24 bits.
     pub fn of_client(self) -> Self {
         Self { low: self.low & !0xff_ffff, ..self }
     }

@@ -7,7 +7,7 @@ use minicbor::{Decode, Encode};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 #[cbor(index_only)]
 pub enum RetentionMode {
-    /// Requesters with the permission `s3:BypassGovernanceRetention` can delete the version, and
+    /// Requesters with the `s3:BypassGovernanceRetention` permission can delete the version, and
     /// shorten or remove its retention.
     #[n(0)]
     Governance,
@@ -24,7 +24,7 @@ pub struct Retention {
     pub until: Timestamp,
 }
 
-/// Protection of a version. Retention and legal hold apply independently of each other.
+/// A version's Object Lock state. Retention and legal hold apply independently of each other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Encode, Decode)]
 pub struct ObjectLock {
     #[n(0)]
@@ -112,7 +112,7 @@ pub struct DefaultRetention {
     pub period: RetentionPeriod,
 }
 
-/// Object lock of a bucket. Once enabled, it cannot be disabled.
+/// A bucket's Object Lock configuration. Once enabled, it cannot be disabled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Encode, Decode)]
 pub struct BucketLock {
     #[n(0)]

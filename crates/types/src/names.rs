@@ -1,15 +1,15 @@
-//! Names that users choose. They are checked when they are parsed, so every [`BucketName`] and
-//! [`ObjectKey`] is valid in S3.
+//! User-supplied names. They are validated on parsing, so every [`BucketName`] and [`ObjectKey`] is
+//! valid in S3.
 
 use std::fmt;
 use std::sync::LazyLock;
 
 use minicbor::{Decode, Encode};
 
-/// Reason why a name is invalid. The client that sent the name sees these messages.
+/// Reason why a name is invalid. These messages are returned to the client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidName {
-    #[error("the name is shorter or longer than allowed")]
+    #[error("the name is too short or too long")]
     Length,
     #[error("the name has an invalid character, or a character in an invalid position")]
     Form,
@@ -69,7 +69,7 @@ checked_name! {
 static S3V: LazyLock<VolumeName> = LazyLock::new(|| VolumeName("s3v".to_owned()));
 
 impl VolumeName {
-    /// The volume of all accounts that do not have their own.
+    /// The default volume, shared by accounts that do not have their own.
     pub fn s3v() -> Self {
         S3V.clone()
     }
@@ -110,7 +110,7 @@ fn check_label_form(text: &str) -> Result<(), InvalidName> {
 }
 
 checked_name! {
-    /// Key of an object: 1 to 1,024 bytes of UTF-8 without NUL. Keys are compared byte by byte and
+    /// An object key: 1 to 1,024 bytes of UTF-8 without NUL. Keys are compared byte by byte and
     /// never normalized. Only file system buckets treat them as paths.
     ObjectKey, check_key
 }

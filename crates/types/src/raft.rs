@@ -53,7 +53,7 @@ pub struct RaftStatus {
     /// entries must stay in the log.
     #[n(7)]
     pub durable: u64,
-    /// Index of the last entry that was removed from the log.
+    /// Index of the last entry purged from the log.
     #[n(8)]
     pub purged: u64,
     /// Digest of all rows as of `applied`. `None` unless the request asked for it.

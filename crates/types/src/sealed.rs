@@ -2,8 +2,8 @@
 //!
 //! A stream is the data encrypted by one write: a whole object or one part of an upload. It is
 //! divided into segments of [`SEGMENT`] bytes (the last may be shorter), and each segment is
-//! followed by its authentication tag. A multipart object consists of the streams of its parts, one
-//! after the other. The position of any byte can therefore be calculated from the stream lengths,
+//! followed by its authentication tag. A multipart object consists of its parts' streams,
+//! concatenated. The position of any byte can therefore be calculated from the stream lengths,
 //! without a key.
 
 use std::fmt;
@@ -24,8 +24,8 @@ pub fn stored_length(length: u64) -> u64 {
     length.saturating_add(length.div_ceil(SEGMENT).saturating_mul(TAG))
 }
 
-/// Returns the length of a stream whose stored size is `stored`, or `None` if that is not a valid
-/// stored size.
+/// Returns the plaintext length of a stream whose stored size is `stored`, or `None` if that is not
+/// a valid stored size.
 pub fn plain_length(stored: u64) -> Option<u64> {
     let rest = stored % STORED_SEGMENT;
     (rest == 0 || rest > TAG).then(|| stored - stored.div_ceil(STORED_SEGMENT) * TAG)

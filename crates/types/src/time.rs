@@ -1,5 +1,5 @@
-//! Times as plain values. `runtime::Clock` reads the clock once per request or task; all other code
-//! receives the time as an argument.
+//! Timestamps and durations as plain values. `runtime::Clock` reads the clock once per request or
+//! task; all other code receives the time as an argument.
 
 use std::fmt;
 use std::ops::{Add, Sub};

@@ -1,5 +1,5 @@
-//! HTTP client for servers that the operator chooses: identity providers, webhooks, and the servers
-//! that the command line manages.
+//! HTTP client for operator-configured servers: identity providers, webhooks, and the servers that
+//! the command line manages.
 //!
 //! Callers take addresses only from the configuration or the command line, never from a client's
 //! request. The client does not follow redirects, limits the size and duration of every response,
@@ -38,7 +38,7 @@ pub enum WebError {
     NotTls,
     #[error("cannot verify the server's certificate: {0}")]
     Certificate(CertificateError),
-    /// The connection broke before the response. The server may have handled the request.
+    /// The connection broke before a response arrived. The server may have handled the request.
     #[error("the request failed: {}", root_cause(.0))]
     Exchange(legacy::Error),
     #[error("the response is incomplete or longer than {0} bytes")]
@@ -52,7 +52,7 @@ pub struct Limits {
     pub max_bytes: usize,
 }
 
-/// Limits for the idle connections that a client keeps for its next requests.
+/// Limits for the pool of idle connections.
 #[derive(Debug, Clone, Copy)]
 struct IdleLimits {
     /// Idle timeout. Many servers close idle connections after a minute, and a request that races
@@ -63,7 +63,7 @@ struct IdleLimits {
 
 const IDLE: IdleLimits = IdleLimits { timeout: Duration::from_secs(30), per_server: 8 };
 
-/// HTTP client. Its clones share their connections.
+/// HTTP client. Clones share a connection pool.
 #[derive(Clone)]
 pub struct WebClient {
     tls: Arc<ClientConfig>,
@@ -89,7 +89,7 @@ fn is_web(uri: &Uri) -> bool {
 }
 
 impl WebClient {
-    /// Creates a client that trusts the machine's certificate authorities and those in the given
+    /// Creates a client that trusts the system's certificate authorities and those in the given
     /// files.
     pub fn new(authorities: &[PathBuf]) -> Result<Self, WebError> {
         Self::with_idle_limits(authorities, IDLE)
@@ -102,8 +102,8 @@ impl WebClient {
         let mut tcp = HttpConnector::new();
         // Allow `https` URLs, because the TLS connector that wraps this one passes them through.
         tcp.enforce_http(false);
-        // The head and the body of a request are separate writes. With Nagle's algorithm, the
-        // second would wait until the server acknowledges the first.
+        // The request head and body are separate writes. With Nagle's algorithm, the second would
+        // wait until the server acknowledges the first.
         tcp.set_nodelay(true);
         let http = Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
@@ -153,7 +153,7 @@ impl WebClient {
     }
 }
 
-/// Returns the certificate authorities of the machine and those in the given files.
+/// Returns the system's root certificates plus those in the given files.
 fn roots(authorities: &[PathBuf]) -> Result<RootCertStore, WebError> {
     let mut roots = RootCertStore::empty();
     for certificate in rustls_native_certs::load_native_certs().certs {

@@ -107,7 +107,7 @@ async fn a_server_without_tls_is_distinguished_from_an_unreachable_one() {
     assert_eq!(refused.to_string(), "cannot connect: Connection refused (os error 111)");
 }
 
-/// Creates a certificate authority and a TLS server's configuration with a certificate for `host`.
+/// Creates a certificate authority and a TLS server configuration with a certificate for `host`.
 fn certified(host: &str) -> (String, TlsAcceptor) {
     let key = || KeyPair::generate().expect("a key");
     let mut authority = CertificateParams::default();

@@ -34,7 +34,7 @@ pub struct WriteBlock {
     pub token: Bytes,
 }
 
-/// Confirms that the replica has synced the data. It can be read only after the `put` that commits
+/// Confirms that the replica has synced the data. The data becomes readable once a `put` commits
 /// it.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct BlockWritten {
@@ -81,8 +81,8 @@ pub struct ReadBlock {
     pub length: u64,
 }
 
-/// Requests the checksums of a committed block. With a write token, it is enough that the block has
-/// been streamed to the datanode.
+/// Requests the checksums of a committed block. With a write token, the block need only have been
+/// streamed to the datanode.
 #[derive(Debug, Clone)]
 pub struct ReadChecksums {
     pub block: BlockId,
@@ -149,7 +149,7 @@ pub enum PutRejected {
     #[n(2)]
     #[error("the disk is full")]
     DiskFull,
-    /// The block is already committed with another length or other checksums.
+    /// The block is already committed with a different length or different checksums.
     #[n(3)]
     #[error("the block already exists with different content")]
     Exists,
@@ -160,7 +160,7 @@ pub enum PutRejected {
     /// Neither the leader nor a majority of the pipeline has the streamed data. The client should
     /// resend it.
     #[n(5)]
-    #[error("the streamed data of the block is not on this datanode")]
+    #[error("the block's streamed data is not on this datanode")]
     NotWritten,
     #[n(6)]
     #[error("the block is too long")]
@@ -172,7 +172,7 @@ pub enum ReadRejected {
     #[n(0)]
     #[error("permission denied")]
     PermissionDenied,
-    /// This datanode does not have the block, or not all of it. Another datanode may have it.
+    /// The block is missing or incomplete on this datanode. Another replica may have it.
     #[n(1)]
     #[error("the block is not on this datanode")]
     NoSuchBlock,
@@ -220,7 +220,7 @@ pub trait BlockAccess: Send + Sync + 'static {
     ) -> Result<BlockChecksums, CallError<ReadRejected>>;
 }
 
-/// Content of an export.
+/// Selects what an export includes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ExportKind {
     /// The whole container, for a new replica.
@@ -249,7 +249,7 @@ pub enum ExportRejected {
     NoSuchContainer,
 }
 
-/// Calls that datanodes make to each other.
+/// Datanode-to-datanode calls.
 #[async_trait]
 pub trait ContainerAccess: Send + Sync + 'static {
     /// Returns the container as a stream of [`crate::CopyRecord`]s and block bytes.

@@ -1,4 +1,4 @@
-//! State that writers and readers share: access to the datanodes, and hints from earlier calls.
+//! Client state shared by writers and readers: datanode access and hints from earlier calls.
 
 use std::fmt;
 use std::sync::Arc;
@@ -14,24 +14,24 @@ use crate::{BlockAccess, BlockChecksums, BlockWriter, ByteStream, ReadChecksums}
 
 #[derive(Debug, Clone)]
 pub struct ClientConfig {
-    /// Maximum number of bytes that are queued for one replica. The queues of a block share their
+    /// Maximum number of bytes that are queued for one replica. A block's queues share their
     /// buffers, so a write uses about this much memory in total.
     pub lane_bytes: usize,
     /// Total time that a block's writer waits for slow replicas while a majority is ready for more
     /// data.
     pub lag_timeout: Duration,
-    /// Maximum size of a block whose data is kept in memory, so that it can be written to another
-    /// block if this one fails.
+    /// Maximum number of bytes buffered per block for replay. If a block within this limit fails,
+    /// its data can be rewritten to a new block.
     pub replay_bytes: usize,
     /// Timeout for finding the leader and committing a block. It must be longer than an election.
     pub put_timeout: Duration,
     /// Timeout for sending a whole streamed block. It is long, because the data arrives only as
-    /// fast as the client uploads it. The gateway ends uploads that are too slow.
+    /// fast as the client uploads it. The gateway aborts uploads that are too slow.
     pub write_timeout: Duration,
-    /// Time after which writing a block fails if fewer than a majority of its replicas accept more
-    /// data.
+    /// Stall timeout: a block write fails if no majority of its replicas accepts data for this
+    /// long.
     pub write_stall: Duration,
-    /// Time without data after which a read switches to another replica.
+    /// Stall timeout: a read fails over to another replica if no data arrives for this long.
     pub read_stall: Duration,
     /// Shorter replacement for `read_stall`, used when a datanode is not responding to any reader.
     /// Such a datanode is retried only if all other replicas fail.
@@ -57,7 +57,7 @@ impl Default for ClientConfig {
     }
 }
 
-/// Writes and reads blocks. Clones share what is known about leaders and failures.
+/// Writes and reads blocks. Clones share their leader and failure hints.
 #[derive(Clone)]
 pub struct BlockClient {
     pub(crate) access: Arc<dyn BlockAccess>,
@@ -193,13 +193,12 @@ impl DatanodeHints {
         self.answers.get(&datanode)
     }
 
-    /// Returns whether one of these replicas has failed recently.
+    /// Returns whether any of these replicas has failed recently.
     pub(crate) fn any_failed(&self, replicas: &[Replica], avoid_for: Duration) -> bool {
         replicas.iter().any(|replica| self.has_failed(replica.datanode, avoid_for))
     }
 
-    /// Returns the replicas in the order in which to try them. Those that have failed recently come
-    /// last.
+    /// Returns the replicas in order of preference, with recently failed replicas last.
     pub(crate) fn in_order(&self, replicas: &[Replica], avoid_for: Duration) -> Vec<Replica> {
         let mut ordered = replicas.to_vec();
         ordered.sort_by_cached_key(|replica| self.has_failed(replica.datanode, avoid_for));

@@ -1,4 +1,4 @@
-//! Format of a container that is sent from one datanode to another.
+//! Wire format for transferring a container between datanodes.
 //!
 //! The stream consists of records: a little-endian `u32` length, and that many bytes of CBOR. It
 //! starts with [`CopyRecord::Container`]. Each [`CopyRecord::Block`] is followed by the block's
@@ -79,7 +79,7 @@ impl CopyRecord {
         bytes.into()
     }
 
-    /// Takes the record at the start of `buffer`. Returns `None` if it is not complete yet.
+    /// Consumes the record at the start of `buffer`. Returns `None` if it is not complete yet.
     pub fn take(buffer: &mut BytesMut) -> Result<Option<Self>, NotACopy> {
         let Some(length) =
             buffer.first_chunk::<4>().map(|length| u32::from_le_bytes(*length) as usize)

@@ -1,5 +1,4 @@
-//! Fake datanodes for the tests of this package. They keep blocks in memory, and fail as
-//! configured.
+//! Fake datanodes for this package's tests. They keep blocks in memory, and fail as configured.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -1,9 +1,9 @@
 //! Public interface of a datanode, and clients that write and read the blocks of an object.
 //!
-//! [`BlockAccess`] makes single calls to single datanodes: over HTTP ([`HttpBlocks`]) in a cluster,
+//! [`BlockAccess`] makes individual calls to one datanode: over HTTP ([`HttpBlocks`]) in a cluster,
 //! and within the process on a single node. [`BlockClient`] is built on it. Its [`BlockWriter`]
-//! sends a block to all replicas and finds the pipeline's leader. Its reader switches to another
-//! replica if one fails partway through.
+//! sends a block to all replicas and finds the pipeline's leader. Its reader fails over to another
+//! replica if a read breaks off.
 
 mod access;
 mod client;

@@ -1,4 +1,4 @@
-//! Reads an object's data from its blocks, and switches to another replica if one fails.
+//! Reads an object's data from its blocks, failing over between replicas as needed.
 
 use std::collections::VecDeque;
 use std::io;
@@ -12,7 +12,7 @@ use types::{BlockId, BlockLocation, Replica, RequestId};
 
 use crate::{BlockClient, ByteStream, ReadBlock};
 
-/// Part of a block.
+/// Byte range within a block.
 #[derive(Debug, Clone)]
 pub struct Piece {
     pub location: BlockLocation,
@@ -35,16 +35,16 @@ pub struct ObjectReader {
     client: BlockClient,
     request: RequestId,
     current: Option<OpenPiece>,
-    /// Next piece, opened before it is needed.
+    /// Prefetched next piece.
     prefetch: Option<Prefetch>,
     waiting: VecDeque<Piece>,
 }
 
-/// Number of bytes left in a piece when the next one is prefetched.
+/// The next piece is prefetched once this many bytes remain in the current piece.
 const OPEN_AHEAD: u64 = 1 << 20;
-/// Number of times that each replica is asked before a piece fails. The second round starts after a
-/// pause, in case a replica is restarting. A round that returns bytes resets the count, because
-/// replicas with different damaged chunks can together provide the whole block.
+/// Attempts per replica before a piece fails. The second round starts after a pause, in case a
+/// replica is restarting. A round that returns bytes resets the count, because replicas with
+/// different damaged chunks can together provide the whole block.
 const ROUNDS: usize = 2;
 const ROUND_PAUSE: Duration = Duration::from_millis(200);
 
@@ -121,7 +121,7 @@ impl Drop for Prefetch {
     }
 }
 
-/// Piece that a replica is sending.
+/// Piece being streamed from a replica.
 struct OpenPiece {
     client: BlockClient,
     request: RequestId,

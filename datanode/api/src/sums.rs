@@ -1,10 +1,10 @@
-//! Checksums of chunks, computed in one pass while the data is streamed.
+//! Single-pass chunk checksums for streamed data.
 
 use crc_fast::{CrcAlgorithm, Digest};
 
 use crate::{CHUNK_BYTES, ChunkChecksums};
 
-/// Computes the checksums of a block's chunks from pieces of any size.
+/// Computes a block's chunk checksums incrementally from buffers of any size.
 #[derive(Debug)]
 pub struct ChunkSummer {
     digest: Digest,
@@ -46,7 +46,7 @@ impl ChunkSummer {
         self.length
     }
 
-    /// Ends the last chunk, even if it is short. Nothing may be pushed afterwards.
+    /// Finalizes the last chunk, even if it is short. Nothing may be pushed afterwards.
     pub fn end(&mut self) {
         self.has_ended = true;
         if self.in_chunk > 0 {

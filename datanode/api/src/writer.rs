@@ -31,8 +31,8 @@ use search::{LeaderSearch, PUT_TRY_MIN};
 #[derive(Debug, thiserror::Error)]
 #[error("block on {pipeline} failed: {cause}")]
 pub struct BlockFailed {
-    /// Pipeline of the block. The caller should avoid this pipeline for a while when it requests
-    /// another block.
+    /// The failed block's pipeline. The caller should avoid this pipeline for a while when it
+    /// requests another block.
     pub pipeline: PipelineId,
     pub cause: BlockFailure,
     pub replay: Replay,
@@ -62,17 +62,17 @@ impl BlockFailure {
     }
 }
 
-/// Data of a block that failed.
+/// Data retained from a failed block write.
 #[derive(Debug)]
 pub enum Replay {
-    /// All bytes, in order. They can be pushed into the writer of another block.
+    /// All bytes, in order. They can be pushed into another block's writer.
     Whole(Vec<Bytes>),
-    /// The data was not kept, usually because the block was too large. Only the client that uploads
-    /// it can send it again.
+    /// The data was not kept, usually because the block was too large. Only the uploading client
+    /// can resend it.
     Lost,
 }
 
-/// Writer of one block. If it is dropped without [`Self::finish`], the replicas discard the data
+/// Writes a single block. If it is dropped without [`Self::finish`], the replicas discard the data
 /// that they received.
 #[derive(Debug)]
 pub struct BlockWriter {
@@ -122,14 +122,14 @@ impl BlockWriter {
         self.summer.length()
     }
 
-    /// Returns the number of bytes that the block can still hold.
+    /// Returns the block's remaining capacity in bytes.
     pub fn remaining(&self) -> u64 {
         self.location.length.saturating_sub(self.length())
     }
 
-    /// Frees the data that is kept for a replay. If the block fails later, its data cannot be
-    /// written to another block. Does nothing before the first byte is sent, because the kept data
-    /// is then the only copy.
+    /// Frees the replay buffer. If the block fails later, its data cannot be written to another
+    /// block. Does nothing before the first byte is sent, because the buffer then holds the only
+    /// copy.
     pub fn forget_replay(&mut self) {
         if matches!(self.phase, Phase::Streaming(_)) {
             self.replay = Replay::Lost;
@@ -271,7 +271,7 @@ impl BlockWriter {
         let replicas = &self.location.replicas;
         let cx = CallContext::local(self.request, config.put_timeout);
         let call = |at: usize, replica: &Replica| {
-            // A replica that does not respond must not use up the time for the others.
+            // An unresponsive replica must not consume the whole deadline.
             let deadline =
                 cx.deadline.min(Instant::now() + cx.remaining().div_f32(2.0).max(PUT_TRY_MIN));
             let (replica, cx, put) =
@@ -339,7 +339,7 @@ struct Streaming {
     length: u64,
     /// Remaining time budget for waiting on slow replicas of this block.
     lag_budget: Duration,
-    /// Time after which the block fails if fewer than a majority of its replicas accept more data.
+    /// Stall timeout: the write fails if no majority of the replicas accepts data for this long.
     stall: Duration,
     hints: Arc<DatanodeHints>,
 }

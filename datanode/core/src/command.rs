@@ -11,7 +11,7 @@ use types::ContainerId;
 use crate::record::ContainerState;
 use crate::rows::{BlockRow, BlockState};
 
-/// Entry in a pipeline's log. The numbers of its variants are never reused.
+/// Entry in a pipeline's log. Variant numbers are never reused.
 #[derive(Debug, Clone, PartialEq, Encode, Decode)]
 pub enum PipelineCommand<'b> {
     #[n(0)]

@@ -1,5 +1,4 @@
-//! Deterministic logic of a datanode: the records of container files, the rows of a disk's index,
-//! and the commands in a pipeline's log.
+//! Deterministic datanode logic: container file records, disk index rows and pipeline log commands.
 //!
 //! This crate does not use files, a clock or the network.
 

@@ -1,4 +1,4 @@
-//! Records of a container file: their content, and how a reader recognizes them among other bytes.
+//! Container file record format, and how a reader finds record boundaries.
 //!
 //! ```text
 //! record, at a multiple of 64 bytes
@@ -33,7 +33,7 @@ pub const MAGIC: [u8; 4] = *b"TXR1";
 /// Maximum length of a body. Real bodies are much shorter.
 pub const MAX_BODY: u32 = 1 << 20;
 
-/// Random value that is generated for each file. The checksums of the file's records cover it.
+/// Random per-file value that is mixed into every record checksum.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Salt(pub [u8; 16]);
 
@@ -49,7 +49,7 @@ impl std::fmt::Debug for Salt {
     }
 }
 
-/// Content of a record. Kinds and field numbers are never reused.
+/// Record body. Kinds and field numbers are never reused.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Body {
     File(FileBody),
@@ -64,7 +64,7 @@ pub enum Body {
     Free(FreeBody),
 }
 
-/// First record of a file. It names the container that the file belongs to.
+/// First record of a file. It identifies the container that the file belongs to.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct FileBody {
     #[n(0)]
@@ -152,8 +152,8 @@ pub struct DeleteBody {
     /// deleted block may still arrive, because that commit must be refused.
     #[n(1)]
     pub leaves_tombstones: bool,
-    /// Number of these blocks that were committed. `None` if the number is unknown, and in files of
-    /// earlier releases.
+    /// Number of these blocks that were committed. `None` if the number is unknown, and in files
+    /// written by earlier releases.
     #[n(2)]
     pub committed: Option<u64>,
 }
@@ -181,7 +181,7 @@ pub struct StateBody {
     #[n(2)]
     pub is_damaged: bool,
     /// Number of committed blocks when this record was written. If a rebuild finds fewer, some have
-    /// been lost. `None` if the number is unknown, and in files of earlier releases.
+    /// been lost. `None` if the number is unknown, and in files written by earlier releases.
     #[n(3)]
     pub blocks: Option<u64>,
     /// Whether committed blocks may have no record in this file.
@@ -196,7 +196,7 @@ pub struct StateBody {
 pub struct ProgressBody {
     #[n(0)]
     pub pipeline: PipelineId,
-    /// Encoded row of the pipeline, as in the disk's index.
+    /// The pipeline's row, encoded as in the disk index.
     #[n(1)]
     #[cbor(with = "minicbor::bytes")]
     pub row: Vec<u8>,
@@ -204,8 +204,8 @@ pub struct ProgressBody {
     pub index: u64,
 }
 
-/// Spans of the file that are free. The records in these spans may have been punched out, so an
-/// index rebuild needs this record to know that the spans are free.
+/// Free spans in the file. The records in these spans may have been punched out, so an index
+/// rebuild needs this record to know that the spans are free.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct FreeBody {
     /// Start and end of each span.
@@ -286,7 +286,7 @@ pub fn align_record(offset: u64) -> u64 {
     offset.next_multiple_of(RECORD_ALIGN)
 }
 
-/// Record that has no position in the file yet.
+/// Record that has not yet been assigned a file offset.
 #[derive(Debug, Clone)]
 pub struct Draft {
     kind: u8,
@@ -358,8 +358,7 @@ pub fn extent_payload_at(chunks: u32) -> u32 {
     align_record(HEADER_BYTES as u64 + MAX_BODY_HEAD + u64::from(chunks) * 4) as u32
 }
 
-/// Bytes that look like a record's header. Only [`Self::body`] verifies the checksum, which also
-/// covers the body.
+/// Candidate record header. Only [`Self::body`] verifies the checksum, which also covers the body.
 #[derive(Debug, Clone, Copy)]
 pub struct Header {
     bytes: [u8; HEADER_BYTES],
@@ -388,7 +387,7 @@ impl Header {
         at > 0 && own_at == at || bytes[..4] == MAGIC && (own_at ^ at).count_ones() <= 8
     }
 
-    /// Returns the content of the record, or `None` if the checksum does not match.
+    /// Returns the record body, or `None` if the checksum does not match.
     pub fn body(&self, salt: Salt, body: &[u8]) -> Option<Body> {
         let stored =
             u32::from_le_bytes([self.bytes[28], self.bytes[29], self.bytes[30], self.bytes[31]]);
@@ -491,7 +490,7 @@ mod tests {
         }
     }
 
-    /// Golden bytes of the first releases. If this test fails, the format has changed.
+    /// Golden bytes from the first releases. If this test fails, the format has changed.
     #[test]
     fn a_commit_record_encodes_as_in_the_first_releases() {
         let mut bytes = Vec::new();

@@ -1,5 +1,5 @@
-//! Restores the rows of the index from the records of a container file. The caller must pass the
-//! records in file order.
+//! Restores index rows from a container file's records. The caller must pass the records in file
+//! order.
 //!
 //! This module serves two purposes:
 //!
@@ -18,7 +18,7 @@ use crate::record::{
 use crate::rows::{BlockRow, BlockState, ContainerRow, Extent};
 use crate::space::Span;
 
-/// Collects the content of a container file, record by record.
+/// Accumulates a container's state from its records.
 #[derive(Debug, Default)]
 pub struct Replay {
     file: Option<FileBody>,
@@ -27,7 +27,7 @@ pub struct Replay {
     blocks: BTreeMap<u64, BlockRow>,
     /// Complete blocks without a commit in the records read so far.
     written: BTreeMap<u64, BlockRow>,
-    /// Extents that no block uses yet, by the position of their records.
+    /// Extents not yet claimed by a block, keyed by record offset.
     extents: BTreeMap<u64, (Extent, ExtentBody)>,
     /// Free spans from the `Free` records read so far.
     free: Vec<Span>,
@@ -39,7 +39,7 @@ pub struct Replay {
     unclaimed: Vec<(u64, Span)>,
     progress: Option<ProgressBody>,
     end: u64,
-    /// Position up to which the records, and the data that they refer to, have been synced.
+    /// Offset up to which records and their data have been synced.
     synced_to: u64,
     /// Length of the file, if it is known.
     ends_at: Option<u64>,
@@ -52,7 +52,7 @@ pub struct Replay {
     torn: BTreeSet<u64>,
     /// Blocks that were still in `torn` when the container was closed.
     torn_at_close: BTreeSet<u64>,
-    /// State of the container before it was closed.
+    /// Container state before the close.
     before_close: Option<StateBody>,
     /// Number of committed blocks that the container should hold. `None` if it is open, or if an
     /// earlier release closed it.
@@ -85,7 +85,7 @@ pub struct Tail {
 }
 
 impl Replay {
-    /// Sets the free spans of the whole file. Must be called before the first record is passed.
+    /// Sets the free spans of the whole file. Must be called before the first record is processed.
     /// Blocks in free spans are skipped, because their data may never have reached the disk. If
     /// such a block still exists, a newer copy of it follows later in the file.
     pub fn expect_free(&mut self, mut spans: Vec<Span>) {
@@ -115,7 +115,7 @@ impl Replay {
         self.ends_at = Some(at);
     }
 
-    /// Reports that the record at this position can no longer be read.
+    /// Marks the record at this offset as unreadable.
     pub fn damaged_record(&mut self, at: u64) {
         self.has_gaps |= at < self.synced_to && !self.is_freed(at);
     }
@@ -240,8 +240,8 @@ impl Replay {
             row.sums.extend_from_slice(&part.sums);
         }
         if row.extents.len() < body.extents.len() || offset != body.length {
-            // The record of an extent is damaged or punched out, or its data did not reach the
-            // disk. The block is incomplete.
+            // An extent's record is damaged or punched out, or its data did not reach the disk. The
+            // block is incomplete.
             self.extents.extend(claimed.into_iter().map(|claimed| (claimed.0.record, claimed)));
             return;
         }
@@ -259,8 +259,7 @@ impl Replay {
             None => {}
             Some(before)
                 if before.state == BlockState::Missing && row.state == BlockState::Stored => {}
-            // The block was damaged and has been written again at another position. Free the old
-            // copy.
+            // The block was damaged and has been rewritten elsewhere. Free the old copy.
             Some(before)
                 if row.state == BlockState::Stored
                     && before.extents != row.extents
@@ -303,7 +302,7 @@ impl Replay {
         self.unclaimed.iter().copied().chain(unclaimed).collect()
     }
 
-    /// Returns all rows for a new index, or `None` if no `File` record was passed.
+    /// Returns all rows for a new index, or `None` if no `File` record was seen.
     pub fn rebuilt(mut self) -> Option<Rebuilt> {
         let file = self.file.take()?;
         if !self.torn_at_close.is_empty() {

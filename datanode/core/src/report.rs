@@ -1,12 +1,12 @@
-//! Content of heartbeat reports: the first one lists everything, later ones only changes.
+//! Incremental heartbeat reports: the first report is full, and later reports are deltas.
 
 use std::collections::BTreeMap;
 
-/// Tracks which values the receiver of the reports has accepted.
+/// Tracks which reported values the receiver has acknowledged.
 #[derive(Debug)]
 pub struct ReportBook<K, V> {
     accepted: BTreeMap<K, V>,
-    /// Whether the next report must be a full one.
+    /// Whether a full report is due.
     is_full_due: bool,
 }
 
@@ -14,7 +14,7 @@ pub struct ReportBook<K, V> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report<K, V> {
     pub changed: Vec<(K, V)>,
-    /// Keys that were reported before and are no longer held.
+    /// Previously reported keys that no longer exist.
     pub gone: Vec<K>,
     pub is_full: bool,
 }
@@ -26,7 +26,7 @@ impl<K, V> Default for ReportBook<K, V> {
 }
 
 impl<K: Ord + Clone, V: PartialEq + Clone> ReportBook<K, V> {
-    /// Makes the next report a full one, because the receiver has no data from earlier reports.
+    /// Forces a full report next time, for a receiver that has no state from earlier reports.
     pub fn request_full_report(&mut self) {
         self.is_full_due = true;
     }

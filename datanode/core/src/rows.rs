@@ -1,4 +1,4 @@
-//! Rows of a disk's index.
+//! Row types for the per-disk index.
 //!
 //!  table | key | value |
 //! ---|---|---|
@@ -38,13 +38,13 @@ pub enum BlockState {
     Damaged,
 }
 
-/// Part of a block in the container's file.
+/// Contiguous part of a block within the container file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 pub struct Extent {
     /// Position of the extent's record.
     #[n(0)]
     pub record: u64,
-    /// Offset of the bytes from the start of the record.
+    /// Offset of the payload from the start of the record.
     #[n(1)]
     pub payload_at: u32,
     #[n(2)]
@@ -56,7 +56,7 @@ impl Extent {
         self.record + u64::from(self.payload_at)
     }
 
-    /// Returns the position after the last byte.
+    /// Returns the exclusive end offset.
     pub fn end(&self) -> u64 {
         self.payload() + u64::from(self.length)
     }
@@ -76,7 +76,7 @@ pub struct BlockRow {
     /// Log index of the commit; zero if the block is not committed.
     #[n(2)]
     pub index: u64,
-    /// Extents in the order of the block's data.
+    /// Extents, ordered by offset within the block.
     #[n(3)]
     pub extents: Vec<Extent>,
     /// CRC32C of each chunk, little-endian.
@@ -107,8 +107,8 @@ impl BlockRow {
         matches!(self.state, BlockState::Stored | BlockState::Damaged)
     }
 
-    /// Returns whether the block is committed, but this replica must fetch some of its data from
-    /// another one.
+    /// Returns whether the block is committed, but this replica must fetch some of its data from a
+    /// peer.
     pub fn needs_bytes(&self) -> bool {
         matches!(self.state, BlockState::Missing | BlockState::Damaged)
     }
@@ -161,15 +161,14 @@ pub struct ContainerRow {
     pub used: u64,
     #[n(5)]
     pub missing: u64,
-    /// Whether an earlier release found damage, but did not record in which block. Cleared once
-    /// every block has been verified.
+    /// Whether an earlier release found damage without recording which block was affected. Cleared
+    /// once every block has been verified.
     #[n(6)]
     pub is_damaged: bool,
     /// Position in the file up to which every record is either in the index or free.
     #[n(7)]
     pub indexed_to: u64,
-    /// Salt of the file. With this copy, the file stays usable even if its `File` record is
-    /// damaged.
+    /// Copy of the file's salt, which keeps the file usable even if its `File` record is damaged.
     #[n(8)]
     #[cbor(with = "minicbor::bytes")]
     pub salt: [u8; 16],
@@ -252,7 +251,7 @@ impl ContainerRow {
         self.state != ContainerState::Closed || self.lacks_blocks
     }
 
-    /// Returns whether some committed block is missing or damaged in this replica.
+    /// Returns whether any committed block is missing or damaged in this replica.
     pub fn needs_bytes(&self) -> bool {
         self.missing > 0 || self.damaged > 0
     }
@@ -296,8 +295,7 @@ pub struct GroupRow {
     pub me: MemberId,
     #[n(2)]
     pub members: Vec<GroupMember>,
-    /// Position up to which the log has been applied durably, in the encoding of `raft-node`. Empty
-    /// before the first flush.
+    /// Durable apply progress, as encoded by `raft-node`. Empty before the first flush.
     #[n(3)]
     #[cbor(with = "minicbor::bytes")]
     pub progress: Vec<u8>,
@@ -345,7 +343,7 @@ pub fn open<'b, T: Decode<'b, ()>>(
         .split_last_chunk::<4>()
         .ok_or_else(|| StorageFault(format!("{what} is truncated")))?;
     if row_checksum(key, value) != u32::from_le_bytes(*sum) {
-        return Err(StorageFault(format!("the index entry of {what} is corrupt")));
+        return Err(StorageFault(format!("the index entry for {what} is corrupt")));
     }
     tables::decode(value, what)
 }

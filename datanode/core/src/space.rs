@@ -25,7 +25,7 @@ impl Span {
     }
 }
 
-/// Result of freeing a span next to spans that are already free.
+/// Result of freeing a span and coalescing it with its free neighbors.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Freed {
     pub merged: Span,
@@ -64,7 +64,7 @@ const MAX_EXTENT: u64 = 4 << 20;
 /// `written` bytes, and can grow by at most `at_most` bytes.
 ///
 /// The first extent is small, because most blocks are short. Later extents are large, so that a
-/// block's data stays together. The result is a multiple of the chunk size, because a chunk that
+/// block's data stays contiguous. The result is a multiple of the chunk size, because a chunk that
 /// spans two extents could not be verified on its own.
 pub fn next_extent(written: u64, at_most: u64) -> u64 {
     let wanted = if written == 0 { FIRST_EXTENT } else { MAX_EXTENT };

@@ -1,11 +1,12 @@
-//! Repairs the replicas on this datanode: fetches missing and damaged data of committed blocks.
+//! Repairs the replicas on this datanode: refetches committed blocks whose data is missing or
+//! damaged.
 //!
 //! The data comes from the other members of the pipeline and from the replicas that the SCM lists.
 //! A block is assembled chunk by chunk from all copies, including the damaged one on this datanode.
 //! It can be restored as long as each of its chunks is intact in some copy. The new copy is written
 //! to another position in the container's file before the old one is freed.
 //!
-//! A damaged block is first read again from the local disk. If its data turns out to be intact, its
+//! A damaged block is first reread from the local disk. If its data turns out to be intact, its
 //! damage mark is cleared. A block that the disk could not read is retried several times before it
 //! counts as damaged.
 
@@ -30,7 +31,7 @@ use crate::disk::DiskError;
 use crate::ops::read::{ReadFault, Reading};
 use crate::shared::Inner;
 
-/// Pause before a failed fetch is retried.
+/// Delay before retrying a failed fetch.
 pub(crate) const PAUSE: Duration = Duration::from_secs(5);
 /// Maximum number of blocks that one pass tries to restore.
 const PER_PASS: usize = 256;
@@ -39,20 +40,19 @@ const PER_PASS: usize = 256;
 const FAILURES: usize = 64;
 const PAGE: usize = 1024;
 const STALL: Duration = Duration::from_secs(10);
-/// Number of retries, one per pass, before a block that the disk could not read counts as damaged.
+/// Number of retries, one per pass, before an unreadable block is considered damaged.
 const SUSPECT_TRIES: u32 = 3;
-/// Maximum backoff for a container for which no block could be fetched.
+/// Maximum backoff for a container whose fetches all fail.
 const MAX_PAUSE_BETWEEN: Duration = Duration::from_secs(60);
 
 #[derive(Debug)]
 pub(crate) struct Fetch {
     datanode: Arc<Inner>,
-    /// Container with which the next pass starts.
+    /// Container at which the next pass resumes.
     next: ContainerId,
-    /// For each container that the last pass did not finish: the block at which the next pass
-    /// continues.
+    /// Block to resume at, for each container that the last pass did not finish.
     places: BTreeMap<ContainerId, u64>,
-    /// Containers for which no block could be fetched recently.
+    /// Backoff state for containers whose recent fetches all failed.
     backoffs: BTreeMap<ContainerId, Backoff>,
 }
 
@@ -60,7 +60,7 @@ pub(crate) struct Fetch {
 struct Backoff {
     until: Instant,
     pause: Duration,
-    /// Replicas that the last attempt used. If they change, the container is retried immediately.
+    /// Source replicas for the last attempt. If they change, the container is retried immediately.
     asked: Vec<Replica>,
 }
 
@@ -77,7 +77,7 @@ pub(crate) struct FetchReport {
 struct Pass {
     report: FetchReport,
     budget: usize,
-    /// Replicas that did not respond. They are not asked again until the next pass.
+    /// Unresponsive replicas, which are skipped until the next pass.
     silent: BTreeSet<Endpoint>,
 }
 
@@ -88,7 +88,7 @@ struct SourceReplicas {
     are_all: bool,
 }
 
-/// Reason why a block could not be fetched from a replica.
+/// Error fetching a block from a replica.
 enum FetchError {
     /// Only this block failed. The replica may still provide other blocks.
     Block(String),
@@ -144,8 +144,7 @@ impl Reconcile for Fetch {
         if let Some(fault) = unreadable {
             return Err(PassError::Failed(fault.to_string()));
         }
-        // If some blocks did not fit into this pass, continue with them immediately. Retry failed
-        // ones after a pause.
+        // If the pass ran out of budget, continue immediately. Retry failed blocks after a delay.
         let requeue = if pass.budget == 0 && pass.report.fetched + pass.report.cleared > 0 {
             Requeue::Now
         } else {
@@ -177,7 +176,7 @@ impl Fetch {
         Self { datanode, next: ContainerId(0), places: BTreeMap::new(), backoffs: BTreeMap::new() }
     }
 
-    /// Retries blocks that the disk could not read.
+    /// Retries blocks that previously hit a read error.
     async fn retry_suspects(&self, container: &Arc<Container>, pass: &mut Pass) {
         for local in container.suspects() {
             if pass.budget == 0 {
@@ -353,8 +352,8 @@ impl Fetch {
         }
     }
 
-    /// Assembles a block from all copies. If one copy fails, continues with the next one from the
-    /// same byte, until the block is complete or no copy can provide more data.
+    /// Assembles a block from all copies. If one copy fails, resumes from the next copy at the same
+    /// offset, until the block is complete or no copy can provide more data.
     async fn assemble(
         &self,
         container: &Arc<Container>,
@@ -451,7 +450,7 @@ impl Fetch {
     }
 }
 
-/// Writes the bytes of the stream until the block has `length` bytes. Returns an error if the
+/// Appends data from the stream until the block is `length` bytes long. Returns an error if the
 /// stream ended early.
 async fn append(
     mut incoming: Incoming,

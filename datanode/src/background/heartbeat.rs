@@ -1,4 +1,4 @@
-//! Registers this datanode with the SCM. After that, sends heartbeats and carries out the commands
+//! Registers this datanode with the SCM, then sends heartbeats and executes the commands returned
 //! in the replies.
 
 use std::collections::BTreeMap;
@@ -21,8 +21,8 @@ use super::orders;
 use crate::shared::Inner;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// Number of heartbeats between full reports, which correct any differences between the SCM's data
-/// and this datanode's state.
+/// Number of heartbeats between full reports, which correct any drift between the SCM's view and
+/// this datanode's state.
 const FULL_EVERY: u32 = 600;
 
 pub(crate) struct HeartbeatLoop {
@@ -31,8 +31,7 @@ pub(crate) struct HeartbeatLoop {
     every: Duration,
     id: Option<DatanodeId>,
     since_full: u32,
-    /// Running task that was started by [`Self::maintain`]. The next one starts only after it has
-    /// ended.
+    /// Task spawned by [`Self::maintain`]. At most one runs at a time.
     maintenance: Option<JoinHandle<Option<()>>>,
 }
 
@@ -129,8 +128,8 @@ impl HeartbeatLoop {
         }
     }
 
-    /// Maintains disks and pipelines in a separate task, so that a disk that hangs does not delay
-    /// the heartbeats.
+    /// Maintains disks and pipelines in a separate task, so that a hung disk does not delay the
+    /// heartbeats.
     fn maintain(&mut self) {
         if self.maintenance.as_ref().is_some_and(|maintenance| !maintenance.is_finished()) {
             return;
@@ -228,7 +227,7 @@ impl HeartbeatLoop {
     }
 }
 
-/// Returns the reports of all configured disks, including unusable ones.
+/// Returns a report for every configured disk, including unusable disks.
 fn disks(datanode: &Inner) -> Vec<DiskReport> {
     let report = |disk: &Arc<crate::disk::Disk>| {
         let space = disk.space();
@@ -252,7 +251,7 @@ fn disks(datanode: &Inner) -> Vec<DiskReport> {
     datanode.store.disks.iter().map(report).chain(unusable).collect()
 }
 
-/// Updates the metrics of a disk.
+/// Updates a disk's metrics.
 fn update_metrics(disk: &DiskReport) {
     let set = |name: &'static str, value: f64| {
         metrics::gauge!(name, "disk" => disk.path.clone()).set(value);
@@ -263,8 +262,8 @@ fn update_metrics(disk: &DiskReport) {
     set("datanode_disk_read_errors", disk.read_errors as f64);
 }
 
-/// Returns the reports of all replicas on this datanode. Leaves out replicas on failed disks, so
-/// that the SCM treats them as gone.
+/// Returns a report for every replica on this datanode. Omits replicas on failed disks, so that the
+/// SCM treats them as gone.
 fn held(datanode: &Inner) -> BTreeMap<ContainerId, ContainerReport> {
     let containers = datanode.store.containers().into_iter();
     let serving =

@@ -33,7 +33,7 @@ pub(crate) fn begin(datanode: &Arc<Inner>, order: Order) {
             // Do not send a heartbeat right away. The SCM would repeat the command in its reply,
             // which would cause an endless loop.
             Ok(false) => {}
-            Err(why) => warn!(?order, %why, "cannot carry out command from the SCM"),
+            Err(why) => warn!(?order, %why, "cannot execute command from the SCM"),
         }
     });
 }

@@ -1,8 +1,8 @@
-//! Scrubber: continuously reads the stored blocks and compares them with their checksums, so that
-//! damage is found while other replicas are still intact. Each disk has its own scrubber.
+//! Scrubber: continuously reads the stored blocks and verifies their checksums, so that damage is
+//! found while other replicas are still intact. Each disk has its own scrubber.
 //!
-//! The scrubber reads from the disk, not from the page cache. It stores its position on the disk,
-//! so that it can continue after a restart: a full scrub of a large disk takes weeks.
+//! The scrubber reads from the disk, not from the page cache. It persists its position, so that it
+//! can resume after a restart: a full scrub of a large disk takes weeks.
 
 use std::fs;
 use std::path::PathBuf;
@@ -26,10 +26,12 @@ use crate::shared::Inner;
 
 /// Pause between passes. Each pass verifies one second's share of a full scrub.
 pub(crate) const PAUSE: Duration = Duration::from_secs(1);
-/// Interval at which the position is stored. Scrubbing continues from there after a crash.
+/// Interval between position checkpoints. After a crash, scrubbing resumes from the last
+/// checkpoint.
 const STORE_EVERY: Duration = Duration::from_secs(60);
 const PAGE: usize = 256;
-/// Number of passes that try to read the rows of a container before it counts as damaged.
+/// Number of passes that may fail to read a container's rows before the container is considered
+/// damaged.
 const ROW_TRIES: u32 = 10;
 /// Interval at which the container list is refreshed during a full scrub, so that it includes new
 /// containers. Each full scrub starts with a new list.
@@ -42,7 +44,7 @@ struct Position {
     container: ContainerId,
     #[n(1)]
     local: u64,
-    /// Number of bytes of this block that have been verified.
+    /// Bytes verified so far in the current block.
     #[n(2)]
     offset: u64,
     #[n(3)]
@@ -73,7 +75,7 @@ pub(crate) struct Scrub {
     failed_passes: u32,
 }
 
-/// Containers on the disk, ordered by id. The list is kept between passes, because creating it
+/// Containers on the disk, ordered by id. The list is cached between passes, because building it
 /// requires iterating over the containers of all disks.
 #[derive(Debug)]
 struct ContainerList {
@@ -118,7 +120,7 @@ impl Scrub {
         stored.unwrap_or(Position::begin(now))
     }
 
-    /// Stores the position without a sync. If it is lost or stale, some blocks are verified twice.
+    /// Saves the position without syncing. If it is lost or stale, some blocks are verified twice.
     fn store(&mut self, position: &Position) {
         self.stored_at = Instant::now();
         let making = self.file().with_extension("tmp");
@@ -238,7 +240,7 @@ impl Reconcile for Scrub {
         let mut position = self.position.unwrap_or_else(|| self.load(now));
         let is_new_round = position.container == ContainerId(0);
         if is_new_round {
-            // The rest before a full scrub does not count as part of it.
+            // Idle time before a full scrub does not count toward its duration.
             position.began = now;
         }
         let known =
@@ -262,7 +264,7 @@ impl Reconcile for Scrub {
                 let tries = std::mem::take(&mut self.failed_passes) + 1;
                 match has_ended {
                     Ok(false) => break,
-                    // Every block has been verified, and damaged blocks have their own marks.
+                    // Every block has been verified, and damaged blocks are marked individually.
                     Ok(true) => container.set_damage_mark(false).await,
                     Err(fault) if tries < ROW_TRIES => {
                         (self.position, self.failed_passes) = (Some(position), tries);
@@ -282,7 +284,7 @@ impl Reconcile for Scrub {
             info!(
                 disk = %self.disk.root.display(),
                 began = %position.began,
-                "verified all blocks of the disk"
+                "verified all blocks on the disk"
             );
             metrics::counter!("datanode_scrub_rounds").increment(1);
             let took = Duration::from_millis(now.since(position.began).0);

@@ -1,4 +1,4 @@
-//! Flushes in-memory changes to the disk, for all containers on a disk at once.
+//! Flushes the in-memory changes of all containers on a disk in one batch.
 
 use std::sync::Arc;
 
@@ -78,16 +78,15 @@ pub(crate) fn flush(
                     "cannot release freed space because the disk is full; the file keeps this space"
                 )
             }
-            punched => {
-                punched.map_err(|error| disk.fails("punching a container's file", &error))?
-            }
+            punched => punched
+                .map_err(|error| disk.fails("punching a hole in a container file", &error))?,
         }
     }
     Ok(flushed)
 }
 
-/// Writes the files and commits the index. Adds to `parts` what was taken from each container, so
-/// that a failed flush can put it back.
+/// Writes the files and commits the index. Collects each container's changes in `parts`, so that
+/// they can be restored if the flush fails.
 fn store(
     disk: &Disk,
     dirty: &mut [Arc<Container>],
@@ -108,9 +107,9 @@ fn store(
         let records: Vec<(Draft, &[u8])> =
             records.iter().map(|draft| (draft.clone(), [].as_slice())).collect();
         file.write_records(Need::Upkeep, container.salt, &records, *at)
-            .map_err(|error| disk.fails("writing to a container's file", &error))?;
+            .map_err(|error| disk.fails("writing to a container file", &error))?;
         let synced = container.syncer.sync_blocking(&file);
-        synced.map_err(|why| disk.fail(format!("syncing a container's file: {why}")))?;
+        synced.map_err(|why| disk.fail(format!("syncing a container file: {why}")))?;
     }
     changes.groups.extend(group.map(|(pipeline, row)| (pipeline, Some(row.clone()))));
     let flushed = Flushed { containers: dirty.len(), rows: changes.blocks.len() };
@@ -149,7 +148,7 @@ impl Part {
     }
 }
 
-/// Maximum number of spans in one record. It keeps records far below their maximum length.
+/// Maximum number of spans per record, which keeps records well below the size limit.
 const SPANS_A_RECORD: usize = 4096;
 
 impl Container {
@@ -189,8 +188,8 @@ impl Container {
             changes.without_tombstones.push(self.id);
         }
         if let Some(indexed_to) = live.unfinished.values().min().copied().or(live.tail) {
-            // The new position is never before the old one: the tail never moves back, and no
-            // unfinished block starts before the old position.
+            // The position is monotonic: the tail never moves back, and no unfinished block starts
+            // before the old position.
             assert!(
                 indexed_to >= live.row.indexed_to,
                 "{}: the indexed position would move backward from {}",

@@ -17,12 +17,12 @@ use super::{Container, FORMAT, create_file};
 use crate::disk::scan::rebuild;
 use crate::disk::{Changes, DataFile, Disk, DiskError, Need};
 
-/// Number of bytes that are written at a time.
+/// Write buffer size, in bytes.
 const BUFFER: usize = 4 << 20;
-/// Number of rows in one commit of the index.
+/// Rows per index commit.
 const ROWS_AT_A_TIME: usize = 10_000;
 
-/// State of the source's replica, which the copy inherits.
+/// State of the source replica, which the copy inherits.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct CopyOrigin {
     pub(crate) state: ContainerState,
@@ -56,7 +56,7 @@ impl CopyFile {
         let path = disk.temporary_path(container);
         let body = FileBody { format: FORMAT, cluster, container, pipeline, salt };
         let file = create_file(&path, &disk.io, Need::Data, body)
-            .map_err(|error| disk.fails("creating a container's file", &error))?;
+            .map_err(|error| disk.fails("creating a container file", &error))?;
         Ok(Self {
             disk: Arc::clone(disk),
             container,
@@ -85,7 +85,7 @@ impl CopyFile {
     fn write(&mut self) -> Result<(), DiskError> {
         self.disk.check_space(self.buffer.len() as u64)?;
         let written = self.file.write_at(Need::Data, &self.buffer, self.at);
-        written.map_err(|error| self.disk.fails("writing to a container's file", &error))?;
+        written.map_err(|error| self.disk.fails("writing to a container file", &error))?;
         self.disk.count_written(self.buffer.len() as u64);
         self.at += self.buffer.len() as u64;
         self.buffer.clear();
@@ -132,13 +132,13 @@ impl CopyFile {
         self.record(&Body::Missing(block), &[]).map(|_| ())
     }
 
-    /// Turns the copy into a replica. The file gets its final name last: after a crash, the next
-    /// start either finds the whole replica, or removes the file and its rows.
+    /// Installs the copy as a replica. The file is renamed last: after a crash, the next start
+    /// either finds the whole replica, or removes the file and its rows.
     pub(crate) fn install(mut self, source: &CopyOrigin) -> Result<Arc<Container>, DiskError> {
         let row = self.commit(source)?;
         let disk = &self.disk;
         fs::rename(&self.path, disk.container_path(self.container))
-            .map_err(|error| disk.fails("installing a container's file", &error))?;
+            .map_err(|error| disk.fails("installing a container file", &error))?;
         disk.sync_containers_dir()?;
         Container::known(Arc::clone(disk), self.container, row, self.at)
     }
@@ -154,8 +154,8 @@ impl CopyFile {
         let disk = &self.disk;
         self.file
             .sync_all()
-            .map_err(|error| disk.fail(format!("syncing a container's file: {error}")))?;
-        let failed = |error: io::Error| disk.fails("installing a container's file", &error);
+            .map_err(|error| disk.fail(format!("syncing a container file: {error}")))?;
+        let failed = |error: io::Error| disk.fails("installing a container file", &error);
         // Treat nothing as synced, so that every byte is verified.
         let rebuilt = rebuild(&self.path, |_| Some(0)).map_err(failed)?;
         let rebuilt = rebuilt.filter(|rebuilt| rebuilt.row.blocks == self.blocks);

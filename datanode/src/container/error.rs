@@ -1,10 +1,10 @@
-//! Errors of a container.
+//! Container error types.
 
 use tables::StorageFault;
 
 use crate::disk::{Disk, DiskError};
 
-/// Error of an operation that reads rows and writes to the disk.
+/// Error from an operation that reads rows and writes to the disk.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RowOrDiskError {
     #[error(transparent)]

@@ -1,8 +1,8 @@
-//! Containers whose file and rows do not match when the datanode starts.
+//! Startup recovery for containers whose file and index rows disagree.
 //!
 //! If a file is missing or truncated, the index still lists its blocks. They are marked as damaged,
-//! and their data is fetched from other replicas. Without another replica, they are reported until
-//! an operator moves the file back.
+//! and their data is fetched from other replicas. If there is no other replica, they are reported
+//! as damaged until an operator restores the file.
 //!
 //! If the rows are missing, they are restored from the file.
 
@@ -26,7 +26,7 @@ impl Container {
     /// Opens a container whose file is missing, and creates an empty file for it.
     ///
     /// The rows still refer to positions in the missing file. The new file does not use these
-    /// positions, so the rows are valid again if the missing file comes back.
+    /// positions, so the rows are valid again if the missing file is restored.
     pub(crate) fn without_file(
         disk: &Arc<Disk>,
         id: ContainerId,
@@ -40,7 +40,7 @@ impl Container {
         let body = FileBody { format: FORMAT, cluster, container: id, pipeline, salt };
         create_file(&path, &disk.io, Need::Upkeep, body)
             .and_then(|_| protect(&path))
-            .map_err(|error| disk.fails("replacing a container's missing file", &error))?;
+            .map_err(|error| disk.fails("replacing a missing container file", &error))?;
         disk.sync_containers_dir()?;
         row.indexed_to = align_record(row.indexed_to + GAP);
         let container = Arc::new(Self::new(Arc::clone(disk), id, row));
@@ -67,8 +67,7 @@ impl Container {
         Ok((rows, next))
     }
 
-    /// Returns the number of blocks that a truncated file has lost. `length` is the length of the
-    /// file.
+    /// Returns the number of blocks lost when the file was truncated to `length` bytes.
     pub(crate) fn count_cut_off(&self, length: u64) -> Result<usize, DiskError> {
         // A short file is not necessarily truncated, because reserved space at its end may never
         // have been written. Only the rows show which bytes should be there.
@@ -109,7 +108,7 @@ impl Container {
     pub(crate) fn find_missing(self: &Arc<Self>) -> Result<(), DiskError> {
         let path = self.disk.container_path(self.id);
         let found = rebuild(&path, |_| None)
-            .map_err(|error| self.disk.fails("reading a container's file", &error))?;
+            .map_err(|error| self.disk.fails("reading a container file", &error))?;
         let lock = self.lock_rows();
         for (local, found) in found.into_iter().flat_map(|found| found.blocks) {
             let known = lock.lookup(local).map_err(|fault| self.disk.fault(fault))?;
@@ -130,8 +129,8 @@ impl Container {
         Ok(())
     }
 
-    /// Opens a container that has no row in the index. Returns `None` if the file is not a valid
-    /// file of this container.
+    /// Opens a container that has no row in the index. Returns `None` if the file is invalid or
+    /// belongs to another container.
     ///
     /// There are two possible causes. Usually, the process crashed before the first flush of a new
     /// container, and the log still contains the commits. Otherwise, an earlier release removed the
@@ -141,7 +140,7 @@ impl Container {
         id: ContainerId,
     ) -> Result<Option<Arc<Self>>, DiskError> {
         let path = disk.container_path(id);
-        let fails = |error| disk.fails("reading a container's file", &error);
+        let fails = |error| disk.fails("reading a container file", &error);
         let Some(body) = File::open(&path).and_then(|file| read_file_body(&file)).map_err(fails)?
         else {
             return Ok(None);

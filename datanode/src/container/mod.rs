@@ -4,9 +4,9 @@
 //! that changes a row holds the container's `RowsLock` from the lookup of the old row to the write
 //! of the new one.
 //!
-//! The order of steps protects data against crashes. Data is written before a row refers to it, and
-//! synced before this row is committed to the index. The space of a deleted block is released only
-//! when no row in the index refers to it.
+//! Crash safety relies on ordering. Data is written before a row refers to it, and synced before
+//! this row is committed to the index. The space of a deleted block is released only when no row in
+//! the index refers to it.
 
 mod commit;
 mod copy;
@@ -58,10 +58,10 @@ pub(crate) struct Container {
 
 type Rows = BTreeMap<u64, Option<Arc<BlockRow>>>;
 
-/// Rows in order, and the number of the block at which the next page starts, if there is one.
+/// A page of rows in order, and the first block number of the next page, if any.
 pub(crate) type Page = (Vec<(u64, Arc<BlockRow>)>, Option<u64>);
 
-/// State of a container in memory, including changes that the index does not have yet.
+/// A container's in-memory state, including changes not yet flushed to the index.
 #[derive(Debug)]
 struct Live {
     row: ContainerRow,
@@ -69,18 +69,17 @@ struct Live {
     tail: Option<u64>,
     /// Rows that have changed since the last flush; `None` for a removed row.
     dirty: Rows,
-    /// Rows that a flush is writing right now.
+    /// Rows currently being flushed.
     flushing: Rows,
     /// Spans that have been freed since the last flush.
     dead: Vec<Span>,
-    /// Positions at which the unfinished blocks start. `indexed_to` must not be greater than any of
-    /// them.
+    /// Start offsets of unfinished blocks. `indexed_to` must not advance past any of them.
     unfinished: BTreeMap<u64, u64>,
     next_incoming: u64,
     is_dirty: bool,
     drops_tombstones: bool,
     is_gone: bool,
-    /// Blocks that the disk could not read, each with the number of retries that have failed.
+    /// Blocks that hit a read error, with their failed retry counts.
     suspects: BTreeMap<u64, u32>,
     /// Blocks that are missing or damaged in this replica, and that the other replicas cannot
     /// provide either.
@@ -89,14 +88,14 @@ struct Live {
     compared: Option<(Vec<Replica>, Instant)>,
 }
 
-/// Number of rows that are read at a time.
+/// Rows read per page.
 const ROWS_AT_A_TIME: usize = 1000;
 
 /// Maximum number of suspect (unreadable) blocks tracked per container. Any others will be found
 /// again later.
 const MAX_SUSPECTS: usize = 1000;
 
-/// Lock that must be held to change the rows of a container.
+/// Lock that must be held to modify a container's rows.
 #[derive(Debug)]
 pub(crate) struct RowsLock<'a> {
     container: &'a Container,
@@ -158,7 +157,7 @@ impl Container {
     ) -> Result<Arc<Self>, DiskError> {
         let body = FileBody { format: FORMAT, cluster, container: id, pipeline, salt };
         let file = create_file(&disk.container_path(id), &disk.io, need, body)
-            .map_err(|error| disk.fails("creating a container's file", &error))?;
+            .map_err(|error| disk.fails("creating a container file", &error))?;
         disk.sync_containers_dir()?;
         let container =
             Arc::new(Self::new(Arc::clone(disk), id, ContainerRow::new(pipeline, Salt(salt))));
@@ -167,7 +166,7 @@ impl Container {
             Some(file) => Ok(file),
             None => DataFile::open(&disk.container_path(id), &disk.io),
         });
-        opened.map_err(|error| disk.fails("opening a container's file", &error))?;
+        opened.map_err(|error| disk.fails("opening a container file", &error))?;
         {
             let mut live = container.live.lock();
             live.tail = Some(FIRST_RECORD_AT);
@@ -182,7 +181,7 @@ impl Container {
         let mut replay = Replay::default();
         let file = self.file()?;
         let tail = scan(&file, self.salt, from, Trust::Nothing, &mut replay)
-            .map_err(|error| self.disk.fails("scanning a container's file", &error))?;
+            .map_err(|error| self.disk.fails("scanning a container file", &error))?;
         let found = replay.tail();
         self.live.lock().tail = Some(tail.max(FIRST_RECORD_AT));
         let lock = self.lock_rows();
@@ -201,7 +200,7 @@ impl Container {
             match known.as_deref() {
                 None => lock.set(local, None, Some(row)),
                 Some(known) if known.extents == row.extents => {}
-                // The block was written again after the last flush, and the new data is what was
+                // The block was rewritten after the last flush, and the new data is what was
                 // acknowledged.
                 Some(old) if old.state == BlockState::Written => {
                     dead.extend(old.extents.iter().map(Extent::span));
@@ -234,7 +233,7 @@ impl Container {
             return Ok(file);
         }
         let open = || DataFile::open(&self.disk.container_path(self.id), &self.disk.io);
-        // Retry once, because a change that cannot open the file takes the disk out of service.
+        // Retry once, because failing to open the file for a write takes the disk out of service.
         self.disk.files.open(&self.file, || open().or_else(|_| open()))
     }
 
@@ -242,7 +241,7 @@ impl Container {
         match is_gone {
             // The container is being removed and its file was renamed. The disk is fine.
             true => DiskError::Failed(format!("{} is being removed", self.id)),
-            false => self.disk.fails("opening a container's file", error),
+            false => self.disk.fails("opening a container file", error),
         }
     }
 
@@ -328,12 +327,12 @@ impl Container {
                 return Ok(row.clone());
             }
         }
-        // If a flush ends between the two lookups, the row has moved to the index.
+        // If a flush completes between the two lookups, the row has moved to the index.
         Ok(self.disk.index.block(self.id, local)?.map(Arc::new))
     }
 
     /// Returns about `limit` blocks in order, starting at `from`, and the block number at which to
-    /// continue.
+    /// resume.
     pub(crate) fn blocks(&self, from: u64, limit: usize) -> Result<Page, StorageFault> {
         let mut changed = Rows::new();
         {
@@ -402,7 +401,7 @@ impl Container {
         self.syncer
             .sync(&file)
             .await
-            .map_err(|why| self.disk.fail(format!("syncing a container's file: {why}")))
+            .map_err(|why| self.disk.fail(format!("syncing a container file: {why}")))
     }
 
     /// Reserves space at the end of the file and returns its position. The caller holds the lock on
@@ -417,7 +416,7 @@ impl Container {
                     .map_err(|error| self.not_opened(&error, live.is_gone))?
                     .metadata()
                     .map_err(|error| {
-                        self.disk.fails("reading the length of a container's file", &error)
+                        self.disk.fails("reading the length of a container file", &error)
                     })?
                     .len();
                 // If reserved space was never written, the file may be shorter than `indexed_to`.
@@ -436,7 +435,7 @@ impl Container {
         Ok(tail)
     }
 
-    /// Writes records at the end of the file, without a sync, and returns their positions.
+    /// Appends records to the file without syncing, and returns their offsets.
     pub(crate) fn append(
         &self,
         need: Need,
@@ -450,7 +449,7 @@ impl Container {
         let length = records.iter().map(|(draft, _)| draft.span()).sum();
         let at = self.reserve(&mut self.live.lock(), length)?;
         file.write_records(need, self.salt, records, at)
-            .map_err(|error| self.disk.fails("writing to a container's file", &error))?;
+            .map_err(|error| self.disk.fails("writing to a container file", &error))?;
         let mut positions = Vec::with_capacity(records.len());
         let mut next = at;
         for (draft, _) in records {
@@ -461,7 +460,7 @@ impl Container {
         Ok(positions)
     }
 
-    /// Makes the disk's next flush include this container.
+    /// Marks this container for the disk's next flush.
     fn mark_dirty(&self, live: &mut Live) {
         if !live.is_gone && !std::mem::replace(&mut live.is_dirty, true) {
             self.disk.dirty.lock().insert(self.id);
@@ -470,8 +469,8 @@ impl Container {
 }
 
 impl Drop for RowsLock<'_> {
-    /// Takes the disk out of service after a panic, because the file and the rows in memory may
-    /// differ.
+    /// Takes the disk out of service after a panic, because the file and the in-memory rows may be
+    /// inconsistent.
     fn drop(&mut self) {
         if std::thread::panicking() {
             self.container
@@ -548,8 +547,8 @@ impl RowsLock<'_> {
         Ok(())
     }
 
-    /// Records that this replica now knows all committed blocks. It adopts the state and the commit
-    /// index of the replica with which it was compared.
+    /// Records that this replica now knows all committed blocks. It adopts the source replica's
+    /// state and commit index.
     pub(crate) fn set_compared(
         &self,
         state: ContainerState,
@@ -566,7 +565,7 @@ impl RowsLock<'_> {
     ///
     /// Commits of these blocks may still arrive: from the log while the container is open, and
     /// later from reconciliation with another replica. Until the container is closed and complete,
-    /// tombstones prevent these commits from restoring the blocks.
+    /// tombstones prevent these commits from resurrecting the blocks.
     pub(crate) fn delete(&self, locals: &[u64]) -> Result<(), RowOrDiskError> {
         let row = self.container.row();
         let leaves_tombstones = row.keeps_tombstones();
@@ -640,8 +639,8 @@ fn create_file(
     Ok(file)
 }
 
-/// Returns the checkpoint record of a pipeline, which stores how far its log has been applied to
-/// the files.
+/// Returns a pipeline's checkpoint record, which stores how far its log has been applied to the
+/// files.
 fn progress_draft(pipeline: PipelineId, row: &datanode_core::rows::GroupRow) -> Draft {
     Draft::new(
         &Body::Progress(ProgressBody { pipeline, row: tables::encode(row), index: row.index }),

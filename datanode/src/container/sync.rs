@@ -1,4 +1,4 @@
-//! Combines concurrent sync requests for a file into one `fdatasync`.
+//! Coalesces concurrent sync requests for a file into one `fdatasync`.
 
 use std::sync::Arc;
 
@@ -7,12 +7,12 @@ use tokio::sync::watch;
 
 use crate::disk::DataFile;
 
-/// Combines the syncs of one file. Requests that arrive during a sync share the next one.
+/// Coalesces syncs on one file. Requests that arrive during a sync share the next one.
 #[derive(Debug)]
 pub(crate) struct Syncer {
     state: Mutex<State>,
-    /// Number of the last request whose bytes are on the disk, or the reason why a sync failed.
-    /// After a failure, all later requests fail, too.
+    /// Sequence number of the last durable request, or the sync error. After a failure, all later
+    /// requests fail, too.
     done: watch::Sender<Result<u64, Arc<str>>>,
 }
 
@@ -47,11 +47,11 @@ impl Syncer {
         match outcome.as_deref() {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(why)) => Err(Arc::clone(why)),
-            Err(_) => Err("the syncer has ended".into()),
+            Err(_) => Err("the sync task has exited".into()),
         }
     }
 
-    /// Syncs the file like [`Self::sync`], on a thread that may block.
+    /// Blocking version of [`Self::sync`].
     pub(crate) fn sync_blocking(&self, file: &DataFile) -> Result<(), Arc<str>> {
         if let Err(why) = &*self.done.borrow() {
             return Err(Arc::clone(why));

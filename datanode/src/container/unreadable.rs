@@ -1,8 +1,8 @@
-//! Rows and files that cannot be read.
+//! Handles read errors on index rows and container files.
 //!
-//! The request fails, and the disk stays in service. The block becomes a suspect, which
-//! `background/fetch.rs` reads again. If the error persists, the replica is reported as damaged, so
-//! that the SCM restores the number of intact copies.
+//! The request fails, and the disk stays in service. The block is marked as suspect, and
+//! `background/fetch.rs` rereads it later. If the error persists, the replica is reported as
+//! damaged, so that the SCM restores the number of intact copies.
 
 use std::sync::Arc;
 
@@ -22,21 +22,21 @@ impl Container {
         })
     }
 
-    /// Returns the file for reading a block.
+    /// Opens the container's data file to read a block.
     pub(crate) fn file_to_read(&self, local: u64) -> Result<Arc<DataFile>, DiskError> {
         self.open_file().map_err(|error| {
             let is_gone = self.is_gone();
             if is_gone || is_too_many_files(&error) {
                 return self.not_opened(&error, is_gone);
             }
-            warn!(container = %self.id, %error, "cannot open a container's file");
+            warn!(container = %self.id, %error, "cannot open a container file");
             self.disk.io.count_read_error();
             self.suspect(local);
-            DiskError::Unreadable(format!("opening a container's file: {error}"))
+            DiskError::Unreadable(format!("opening a container file: {error}"))
         })
     }
 
-    /// Sets or clears the mark for damage that cannot be recorded in a block's row.
+    /// Sets or clears the container-level flag for damage that cannot be recorded in a block's row.
     pub(crate) async fn set_damage_mark(self: &Arc<Self>, is_damaged: bool) {
         if self.row().is_damaged == is_damaged {
             return;

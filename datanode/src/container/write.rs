@@ -13,7 +13,7 @@ use datanode_core::space::{Span, next_extent};
 use super::{Container, RowOrDiskError};
 use crate::disk::{DiskError, Need};
 
-/// Block that is being written. Its space is freed if it is dropped before [`Self::finish`].
+/// In-progress block write. Its space is freed if it is dropped before [`Self::finish`].
 #[derive(Debug)]
 pub(crate) struct Incoming {
     container: Arc<Container>,
@@ -38,7 +38,7 @@ struct OpenExtent {
     offset: u64,
 }
 
-/// Outcome for a block whose data has arrived completely.
+/// Outcome for a fully received block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Accepted {
     /// The block is waiting for its commit.
@@ -92,7 +92,7 @@ impl Incoming {
             let disk = &self.container.disk;
             let file = self.container.file()?;
             file.write_pieces(&now, at)
-                .map_err(|error| disk.fails("writing to a container's file", &error))?;
+                .map_err(|error| disk.fails("writing to a container file", &error))?;
             if let Some(open) = &mut self.open {
                 open.filled += taken;
                 assert!(
@@ -106,7 +106,7 @@ impl Incoming {
         Ok(())
     }
 
-    /// Returns the position for the next bytes, and how many fit there.
+    /// Returns the next write offset and the number of bytes available there.
     fn next_position(&mut self) -> Result<(u64, u64), DiskError> {
         if self.open.as_ref().is_some_and(|open| open.filled == open.capacity) {
             self.end_extent()?;
@@ -129,8 +129,8 @@ impl Incoming {
         Ok(place)
     }
 
-    /// Ends the open extent by writing its record in front of the bytes. The checksums of all its
-    /// chunks must have been computed.
+    /// Finalizes the open extent by writing its record in front of the payload. The checksums of
+    /// all its chunks must have been computed.
     fn end_extent(&mut self) -> Result<(), DiskError> {
         let Some(open) = self.open.take() else { return Ok(()) };
         let first = (open.offset / CHUNK_BYTES as u64) as usize;
@@ -151,7 +151,7 @@ impl Incoming {
         draft.encode(self.container.salt, open.record, &mut bytes);
         let file = self.container.file()?;
         file.write_pieces(&[bytes.into()], open.record)
-            .map_err(|error| self.container.disk.fails("writing to a container's file", &error))
+            .map_err(|error| self.container.disk.fails("writing to a container file", &error))
     }
 
     /// Writes the rest of the block, syncs the file, and stores the block's row.

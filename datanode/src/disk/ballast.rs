@@ -34,13 +34,13 @@ enum State {
 }
 
 const FILE: &str = "ballast";
-/// Lower bound of the default size, which is 0.1% of the disk. It is enough for the index to commit
+/// Lower bound on the default size, which is 0.1% of the disk. It is enough for the index to commit
 /// the deletion of a few hundred thousand blocks.
 const MIN: u64 = 64 << 20;
 const MAX: u64 = 1 << 30;
 
 impl Ballast {
-    /// Opens the ballast of the disk at `root`, and allocates it if there is space. `bytes`
+    /// Opens the ballast file on the disk at `root`, and allocates it if there is space. `bytes`
     /// overrides the default size.
     pub(crate) fn open(root: &Path, bytes: Option<u64>) -> Self {
         let bytes = bytes.unwrap_or_else(|| {
@@ -97,8 +97,8 @@ impl Ballast {
         *self.state.lock() == State::Held && available < self.bytes / 8 && self.release()
     }
 
-    /// Allocates the ballast again if the disk has enough space for it, with some to spare. Blocks
-    /// the calling thread.
+    /// Reallocates the ballast if the disk has enough space for it, with some to spare. Blocks the
+    /// calling thread.
     pub(crate) fn restore(&self) {
         let mut state = self.state.lock();
         if *state != State::Released {

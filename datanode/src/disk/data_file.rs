@@ -1,4 +1,4 @@
-//! Reads and writes at given positions of a container's file.
+//! Positioned I/O on container files.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, IoSlice, IoSliceMut};
@@ -126,8 +126,8 @@ impl DataFile {
         self.io.attempt(Step::Read, Need::Data, || read_cached(&self.file, length, at))
     }
 
-    /// Drops a part of the file from the page cache, so that the next read returns what is on the
-    /// disk. Bytes that have not been written back yet stay in the cache.
+    /// Evicts a byte range from the page cache, so that the next read returns what is on the disk.
+    /// Dirty pages stay in the cache.
     pub(crate) fn drop_cached(&self, length: u64, at: u64) {
         // The kernel may ignore this hint. The read may then still return bytes from memory.
         let _ = fadvise(&self.file, at, std::num::NonZeroU64::new(length), Advice::DontNeed);
@@ -151,8 +151,7 @@ impl DataFile {
         self.io.attempt(Step::Sync, Need::Data, || self.file.sync_all())
     }
 
-    /// Releases a part of the file to the file system. The file keeps its length, and the part
-    /// reads as zeros.
+    /// Punches a hole in the file. The file keeps its length, and the hole reads as zeros.
     pub(crate) fn punch(&self, span: Span) -> io::Result<()> {
         // Punching out part of a page releases no space. It only writes zeros to a page that may
         // also contain live data.

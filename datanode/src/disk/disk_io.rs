@@ -1,5 +1,5 @@
-//! Runs the file operations of a disk. If the disk is full, the ballast is released for operations
-//! that are needed to delete data. Tests can inject faults.
+//! Wraps a disk's file operations. If the disk is full, the ballast is released for operations that
+//! are needed to delete data. Tests can inject faults.
 
 use std::io;
 use std::time::{Duration, Instant};
@@ -40,7 +40,7 @@ impl Step {
     }
 }
 
-/// Shared state of everything that writes to a disk.
+/// State shared by all writers to a disk.
 #[derive(Debug, Default)]
 pub(crate) struct DiskIo {
     pub(crate) ballast: Ballast,
@@ -55,7 +55,7 @@ struct ReadErrors {
     last: Option<Instant>,
 }
 
-/// Time without further errors after which the count of read errors is reset.
+/// The read error count is reset after this long without a new error.
 const READ_ERRORS_SHOWN: Duration = Duration::from_secs(3600);
 
 impl DiskIo {
@@ -112,7 +112,7 @@ pub(crate) fn is_full(error: &io::Error) -> bool {
 }
 
 /// Returns whether the process or the machine has reached its limit on open files. This is not a
-/// fault of the disk.
+/// disk fault.
 pub(crate) fn is_too_many_files(error: &io::Error) -> bool {
     [Errno::MFILE, Errno::NFILE]
         .iter()

@@ -1,4 +1,4 @@
-//! Errors from the startup of a datanode, and from operations on a disk.
+//! Datanode startup errors and disk errors.
 
 use std::path::PathBuf;
 
@@ -14,7 +14,7 @@ pub enum StartError {
     Config(#[from] InvalidConfig),
     #[error("{what} {}: {source}", path.display())]
     Io { what: &'static str, path: PathBuf, source: std::io::Error },
-    #[error("{}: another process uses this disk", _0.display())]
+    #[error("{}: another process is using this disk", _0.display())]
     InUse(PathBuf),
     #[error(
         "{path}: {fault}; to rebuild the index from the remaining container files, run `trioxide \
@@ -24,7 +24,7 @@ pub enum StartError {
     Disk { path: PathBuf, fault: StorageFault },
     #[error("{}: the disk's identity cannot be read: {source}", path.display())]
     Identity { path: PathBuf, source: IdentityError },
-    #[error("{}: the disk holds containers, but its file `identity` is missing", _0.display())]
+    #[error("{}: the disk holds containers, but its `identity` file is missing", _0.display())]
     NoIdentity(PathBuf),
     #[error(
         "{}: this disk belongs to {owner}, but the other disks belong to {others}",
@@ -51,15 +51,15 @@ pub enum StartError {
     Pipelines(String),
 }
 
-/// Reason why an operation on a disk was not performed.
+/// Error from a disk operation.
 #[derive(Debug, Clone, thiserror::Error)]
 pub(crate) enum DiskError {
     #[error("the disk is full")]
     Full,
-    #[error("no more files can be opened at the moment")]
+    #[error("too many open files; try again later")]
     TooManyFiles,
     /// A read failed. The disk stays in service.
-    #[error("the disk cannot read: {0}")]
+    #[error("disk read failed: {0}")]
     Unreadable(String),
     #[error("the disk is out of service: {0}")]
     Failed(String),

@@ -1,4 +1,4 @@
-//! Identity of a disk: a small human-readable text file, and a lock that keeps other processes out.
+//! Disk identity: a small human-readable text file, and a lock that keeps other processes out.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
@@ -8,13 +8,12 @@ use std::path::Path;
 use rustix::fs::{FlockOperation, flock};
 use types::{ClusterId, DatanodeId};
 
-/// Version of the file's format. Incremented when earlier releases can no longer read it.
+/// File format version. Incremented when earlier releases can no longer read it.
 const FORMAT: u32 = 1;
 const FILE: &str = "identity";
 const TITLE: &str = "trioxide datanode disk";
 
-/// Ids that are stored on a disk. The ids of the cluster and the datanode are added at the first
-/// registration.
+/// Ids stored on a disk. The cluster and datanode ids are added on first registration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Identity {
     pub(crate) disk: u128,
@@ -127,7 +126,7 @@ pub(crate) fn sync_dir(dir: &Path) -> io::Result<()> {
     File::open(dir)?.sync_all()
 }
 
-/// Lock on a disk. It is held as long as the process uses the disk.
+/// Exclusive disk lock, held for as long as the process uses the disk.
 #[derive(Debug)]
 pub(crate) struct DiskLock(#[expect(dead_code, reason = "held for its lock")] File);
 

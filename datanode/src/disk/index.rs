@@ -1,4 +1,4 @@
-//! Index of a disk: a redb database with a checksum in every value.
+//! Per-disk index: a redb database with a checksum in every value.
 //!
 //! A commit is durable when it returns. Each one is a quick-repair commit, so that the database
 //! opens without delay after the process has been killed.
@@ -40,7 +40,7 @@ const CONTAINERS: TableDefinition<'static, Bytes, Bytes> = TableDefinition::new(
 const GROUPS: TableDefinition<'static, Bytes, Bytes> = TableDefinition::new("groups");
 const DEAD: TableDefinition<'static, Bytes, Bytes> = TableDefinition::new("dead");
 
-/// Time for which a change is retried while the disk returns read errors.
+/// How long to retry an update while the disk returns read errors.
 const RETRY_FOR: Duration = Duration::from_secs(5);
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
@@ -61,7 +61,7 @@ struct Opened {
     state: Arc<FileState>,
 }
 
-/// Reason why a change was not made.
+/// Error from an index update.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum IndexError {
     #[error("no space is left for the index")]
@@ -79,7 +79,7 @@ impl From<IndexError> for StorageFault {
     }
 }
 
-/// Rows to change together. `None` removes a row.
+/// Row updates to commit atomically. `None` removes a row.
 #[derive(Debug, Default)]
 pub(crate) struct Changes {
     pub(crate) blocks: Vec<(ContainerId, u64, Option<Arc<BlockRow>>)>,
@@ -151,13 +151,14 @@ impl Index {
         })
     }
 
-    /// Returns whether a write or a sync has failed, so that the disk must go out of service.
+    /// Returns whether a write or a sync has failed, so that the disk must be taken out of service.
     pub(crate) fn is_broken(&self) -> bool {
         self.failures.is_broken.load(Ordering::Acquire)
     }
 
-    /// Repeats `work` for up to [`RETRY_FOR`] while it fails because of read errors. Changes use
-    /// this: unlike a reader, they cannot switch to another replica. Blocks the calling thread.
+    /// Retries `work` for up to [`RETRY_FOR`] while it fails because of read errors. Used for
+    /// updates, which, unlike reads, cannot fail over to another replica. Blocks the calling
+    /// thread.
     pub(crate) fn with_retries<T, E>(&self, work: impl Fn() -> Result<T, E>) -> Result<T, E> {
         let failed_reads = || self.failures.reads.load(Ordering::Acquire);
         let mut first_failure = None;
@@ -175,8 +176,8 @@ impl Index {
         }
     }
 
-    /// Returns the open database. Reopens it if a full disk or a failed read made the handle
-    /// invalid.
+    /// Returns the open database. Reopens it if a full disk or a failed read invalidated the
+    /// handle.
     fn opened(&self) -> Result<Arc<Opened>, StorageFault> {
         let opened = Arc::clone(&self.opened.read());
         if !opened.has_ended() {
@@ -223,7 +224,7 @@ impl Index {
         })
     }
 
-    /// Returns up to `limit` rows of a container's blocks, starting at `from`.
+    /// Returns up to `limit` of a container's block rows, starting at `from`.
     pub(crate) fn blocks(
         &self,
         container: ContainerId,

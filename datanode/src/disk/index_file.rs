@@ -1,4 +1,4 @@
-//! Storage backend through which redb accesses the index's file.
+//! redb storage backend for the index file.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -11,7 +11,7 @@ use redb::StorageBackend;
 
 use super::disk_io::{DiskIo, Need, Step, is_full};
 
-/// State that the index shares with one handle of its file.
+/// Per-handle state shared with the index.
 #[derive(Debug, Default)]
 pub(super) struct FileState {
     /// Whether a write has failed for lack of space since this flag was last reset.
@@ -23,16 +23,16 @@ pub(super) struct FileState {
     pub(super) failures: Arc<Failures>,
 }
 
-/// Failures of all handles of the index's file.
+/// Failure state shared by all handles to the index file.
 #[derive(Debug, Default)]
 pub(super) struct Failures {
     pub(super) reads: AtomicU64,
-    /// Whether a sync has failed, or a write for another reason than lack of space. The content of
-    /// the file is then unknown, so it must not be reopened.
+    /// Whether a sync has failed, or a write has failed for a reason other than lack of space. The
+    /// content of the file is then unknown, so it must not be reopened.
     pub(super) is_broken: AtomicBool,
 }
 
-/// Handle of the index's file. The disk's lock keeps other processes from opening it.
+/// Handle to the index file. The disk's lock keeps other processes from opening it.
 #[derive(Debug)]
 pub(super) struct IndexFile {
     file: File,

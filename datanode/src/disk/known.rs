@@ -10,14 +10,14 @@ use std::path::{Path, PathBuf};
 
 use super::identity::{IdentityError, load_text, store_text};
 
-/// Version of the file's format. Incremented when earlier releases can no longer read it.
+/// File format version. Incremented when earlier releases can no longer read it.
 const FORMAT: u32 = 1;
 const TITLE: &str = "trioxide datanode disks";
 
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct KnownDisks(BTreeMap<u128, String>);
 
-/// Disk that this datanode has used before, but that is not at any of its configured paths.
+/// Previously used disk that was not found at any configured path.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("disk {id:032x}, which was last used at {path}")]
 pub struct MissingDisk {

@@ -1,4 +1,4 @@
-//! Names of a disk's files and directories, and the size of its file system.
+//! A disk's directory layout and file system capacity.
 
 use std::fs;
 use std::io;

@@ -105,7 +105,7 @@ pub(crate) struct Space {
 /// How long a reading of the file system's free space is cached. Bytes written in the meantime are
 /// subtracted.
 const SPACE_GOOD_FOR: Duration = Duration::from_secs(1);
-/// Upper bound of the default reserve, which is 5% of the disk. The reserve leaves room for deletes
+/// Upper bound on the default reserve, which is 5% of the disk. The reserve leaves room for deletes
 /// and index commits.
 const MAX_RESERVE: u64 = 1 << 30;
 
@@ -144,14 +144,14 @@ pub fn has_owner(root: &Path) -> bool {
     matches!(Identity::load(root), Ok(Some(Identity { owner: Some(_), .. })))
 }
 
-/// Gives a new disk its identity.
+/// Formats a new disk by assigning it an identity.
 pub(crate) fn format(root: &Path, disk: u128) -> io::Result<()> {
     make_folders(root)?;
     Identity { disk, owner: None }.store(root)
 }
 
 impl Disk {
-    /// Opens a disk that has an identity.
+    /// Opens a formatted disk.
     pub(crate) fn open(
         root: &Path,
         config: &Config,
@@ -166,12 +166,11 @@ impl Disk {
             .map_err(|source| StartError::Identity { path: root.to_path_buf(), source })?;
         let identity = identity.ok_or_else(|| StartError::NoIdentity(root.to_path_buf()))?;
         make_folders(root).map_err(io_error("creating"))?;
-        // The index always has content before the first container is created, so an empty file
+        // The index is always written to before the first container is created, so an empty file
         // counts as a missing index.
         let has_index = fs::metadata(root.join(INDEX)).is_ok_and(|index| index.len() > 0);
         if !has_index && rebuild::has_containers(root)? {
-            let lost =
-                StorageFault("the index is missing, although there are containers".to_owned());
+            let lost = StorageFault("the index is missing, but container files exist".to_owned());
             match config.lost_data {
                 LostData::Refuse => {
                     return Err(StartError::Disk { path: root.to_path_buf(), fault: lost });
@@ -238,7 +237,7 @@ impl Disk {
         let sync = || sync_dir(&self.root.join(CONTAINERS));
         self.io
             .attempt(Step::Directory, Need::Upkeep, sync)
-            .map_err(|error| self.fail(format!("syncing the containers' directory: {error}")))
+            .map_err(|error| self.fail(format!("syncing the containers directory: {error}")))
     }
 
     /// Returns why the disk is out of service, or `None` while it is in service.
@@ -260,8 +259,8 @@ impl Disk {
         DiskError::Failed(failed.get_or_insert(why).clone())
     }
 
-    /// Converts the error of a file operation. Takes the disk out of service, unless the error is
-    /// just a lack of space or file descriptors.
+    /// Converts a file I/O error. Takes the disk out of service, unless the error is just a lack of
+    /// space or file descriptors.
     pub(crate) fn fails(&self, what: &str, error: &io::Error) -> DiskError {
         if is_full(error) {
             self.is_full()
@@ -282,8 +281,8 @@ impl Disk {
         self.space.lock().at = None;
     }
 
-    /// Converts the error of an index lookup that happened before anything was changed. The disk
-    /// stays in service, unless the index was reopened for the lookup and could not be synced.
+    /// Converts an error from an index lookup made before anything was changed. The disk stays in
+    /// service, unless the index was reopened for the lookup and could not be synced.
     pub(crate) fn unreadable(&self, fault: StorageFault) -> DiskError {
         if self.index.is_broken() { self.fault(fault) } else { DiskError::Unreadable(fault.0) }
     }
@@ -341,7 +340,7 @@ impl Disk {
         Space { remaining: if self.io.ballast.is_released() { 0 } else { remaining }, ..view.space }
     }
 
-    /// Returns an error if writing `bytes` bytes would use up part of the reserve.
+    /// Returns an error if writing `bytes` bytes would eat into the reserve.
     pub(crate) fn check_space(&self, bytes: u64) -> Result<(), DiskError> {
         self.check()?;
         if self.space().remaining < bytes { Err(DiskError::Full) } else { Ok(()) }

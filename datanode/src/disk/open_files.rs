@@ -37,7 +37,7 @@ impl Slot {
         file
     }
 
-    /// Closes the file if nobody is using it, and returns whether it is closed now.
+    /// Closes the file if it is idle, and returns whether it is now closed.
     fn close_if_idle(&self) -> bool {
         // If the lock is held, another thread is opening the file or is about to use it.
         let Some(mut file) = self.file.try_lock() else { return false };
@@ -51,7 +51,7 @@ impl Slot {
 
 impl OpenFiles {
     /// Allows at most `max` open files, but no more than a quarter of the process's limit, because
-    /// connections and the log need files, too.
+    /// connections and the log need file descriptors, too.
     pub(crate) fn new(max: usize) -> Self {
         let limit = getrlimit(Resource::Nofile)
             .current

@@ -32,12 +32,12 @@ pub struct Rebuilt {
     pub unreadable: Vec<PathBuf>,
 }
 
-/// Number of rows in one commit.
+/// Rows per commit.
 const ROWS_AT_A_TIME: usize = 10_000;
 const CACHE_BYTES: usize = 64 << 20;
 
-/// Rebuilds the index of the disk at `root`, which no process may be using. The new index replaces
-/// the old one only when it is complete. The old one is kept as `index.redb.replaced`.
+/// Rebuilds the index of the disk at `root`, which must not be in use. The new index replaces the
+/// old one only when it is complete. The old one is kept as `index.redb.replaced`.
 pub fn rebuild_index(root: &Path) -> Result<Rebuilt, StartError> {
     let io_error = |what, path: &Path| {
         let path = path.to_path_buf();

@@ -1,8 +1,8 @@
 //! Replacements for missing container files.
 //!
-//! If a container's file is missing at startup, the container gets a new, replacement file. An
-//! operator who later moves the original file back overwrites the replacement's directory entry, so
-//! the replacement has a second hard link, `<id>.replacement`. At the next start, its records are
+//! If a container's file is missing at startup, a replacement file is created. An operator who
+//! later moves the original file back overwrites the replacement's directory entry, so the
+//! replacement has a second hard link, `<id>.replacement`. At the next start, its records are
 //! copied into the restored file. The two files never use the same record positions (see
 //! `Container::without_file`).
 
@@ -17,7 +17,7 @@ use rustix::io::Errno;
 
 use super::data_file::read;
 
-/// Number of bytes that are copied at a time.
+/// Copy buffer size, in bytes.
 const WINDOW: u64 = 1 << 20;
 
 fn second_name(file: &Path) -> PathBuf {
@@ -46,7 +46,7 @@ pub(crate) fn unprotect(file: &Path) -> io::Result<()> {
 /// Returns the restored files.
 ///
 /// Keeps the replacements, so that this step can be repeated if startup is interrupted. The caller
-/// removes them with [`unprotect`] once the index lists the blocks of the files.
+/// removes them with [`unprotect`] once the index lists the restored files' blocks.
 pub(crate) fn combine(containers: &Path) -> io::Result<Vec<PathBuf>> {
     let mut combined = Vec::new();
     for entry in fs::read_dir(containers)? {

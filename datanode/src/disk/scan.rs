@@ -1,4 +1,4 @@
-//! Finds the records of a container's file without its index. Damage, holes and unfinished writes
+//! Scans a container file for records without using the index. Damage, holes and unfinished writes
 //! are skipped.
 
 use std::fs::File;
@@ -16,7 +16,7 @@ use types::PipelineId;
 
 use super::data_file::{read, read_header, read_record};
 
-/// Number of bytes that are searched at a time for the start of a record.
+/// Window size, in bytes, when searching for the start of a record.
 const WINDOW: u64 = 256 * 1024;
 
 /// Part of a file in which block data is trusted without being verified.
@@ -107,7 +107,7 @@ fn find_last_progress(file: &File, salt: Salt) -> io::Result<Option<ProgressBody
     Ok(last)
 }
 
-/// Content found where a record may begin.
+/// Result of examining a candidate record offset.
 enum ScanItem {
     Record(Layout, Body),
     /// Position of a record that can no longer be read.

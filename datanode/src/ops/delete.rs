@@ -8,8 +8,8 @@ use types::{BlockId, ContainerId};
 use crate::disk::{Disk, DiskError};
 use crate::shared::Inner;
 
-/// Deletes the blocks that this datanode has, and ignores the others. The deletion is durable when
-/// this function returns. Blocks the calling thread.
+/// Deletes the given blocks, ignoring any that are not on this datanode. The deletion is durable
+/// when this function returns. Blocks the calling thread.
 pub(crate) fn run(datanode: &Inner, blocks: &[BlockId]) -> Result<(), DiskError> {
     let mut by_container: BTreeMap<ContainerId, BTreeSet<u64>> = BTreeMap::new();
     for block in blocks {

@@ -1,8 +1,8 @@
 //! Exports a container to another datanode: the whole container for a copy, or only its block list
 //! for a comparison with an existing replica.
 //!
-//! Incomplete replicas can be exported, too. If no complete replica is left, this saves the blocks
-//! that are still intact.
+//! Incomplete replicas can be exported, too. If no complete replica is left, this salvages the
+//! blocks that are still intact.
 
 use std::collections::VecDeque;
 use std::io;
@@ -69,7 +69,7 @@ struct Export {
     /// Start of the next page of blocks.
     from: Option<u64>,
     reading: Option<Reading>,
-    /// Bytes that were already read and are sent next.
+    /// Buffered bytes to send next.
     first: Option<Bytes>,
     blocks: u64,
     is_over: bool,

@@ -25,7 +25,7 @@ use crate::shared::Inner;
 
 /// Timeout for asking another member whether it has a block.
 const PEER_TIMEOUT: Duration = Duration::from_secs(2);
-/// Pause before the other members are asked again whether they have applied a commit.
+/// Interval for polling peers until they have applied a commit.
 const PEER_PAUSE: Duration = Duration::from_millis(10);
 
 /// State of a block on this datanode before its commit is proposed.
@@ -73,8 +73,7 @@ pub(crate) async fn run(
     let command = encode(&request, &sums);
     let proposed = pipeline.group.propose(None, command, cx.deadline).await;
     let proposed = proposed.map_err(|error| match CallError::from(error) {
-        // Raft reports the address at which the leader receives Raft messages, but the client needs
-        // the address of its data listener.
+        // Raft reports the leader's Raft endpoint, but the client needs its data endpoint.
         CallError::NotApplied(NotApplied::NotLeader(_)) => {
             CallError::not_leader(pipeline.leader_endpoint())
         }
@@ -95,8 +94,8 @@ pub(crate) async fn run(
     }
 }
 
-/// Returns whether at least `needed` other members have the data of the block. With a read token,
-/// a member counts only if it has also applied the commit.
+/// Returns whether at least `needed` other members have the block's data. With a read token, a
+/// member counts only if it has also applied the commit.
 async fn peers_have(
     datanode: &Inner,
     pipeline: &Pipeline,
@@ -152,7 +151,7 @@ async fn acknowledge(
     Ok(BlockPut { length: request.length })
 }
 
-/// Checks that the content, the length and the checksums of the request match each other.
+/// Checks that the request's content, length and checksums are consistent.
 fn check_content(request: &PutBlock) -> Result<(), PutRejected> {
     if !request.checksums.fit(request.length) {
         return Err(PutRejected::ChecksumMismatch);

@@ -1,5 +1,5 @@
-//! Reads part of a block. Whole chunks are read and verified, and then trimmed to the requested
-//! range.
+//! Reads a byte range from a block. Whole chunks are read and verified, and then trimmed to the
+//! requested range.
 //!
 //! Damage affects individual chunks. The intact chunks of a damaged block can still be read. A
 //! reader that switches to another replica at each damaged chunk therefore gets the whole block, as
@@ -33,13 +33,12 @@ use crate::container::Container;
 use crate::disk::DataFile;
 use crate::shared::Inner;
 
-/// Number of bytes to read at a time from the page cache, low enough not to block a runtime thread
-/// for long.
+/// Read size for data in the page cache, small enough not to block a runtime thread for long.
 const CACHED_SLICE: u64 = 256 * 1024;
-/// Number of bytes to read at a time from the disk.
+/// Read size for data on disk.
 const DISK_SLICE: u64 = 1 << 20;
-/// Pause before a read that failed with an I/O error is retried. Most of these errors are
-/// temporary, for example a bus reset or a failover to another path.
+/// Delay before retrying a read after an I/O error. Most of these errors are transient, for example
+/// a bus reset or a failover to another path.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 #[derive(Debug, Clone, thiserror::Error)]
@@ -113,7 +112,7 @@ pub(crate) fn checksums(
     Ok(BlockChecksums { length: row.length, checksums })
 }
 
-/// Ongoing read of part of a block.
+/// In-progress range read within a block.
 #[derive(Debug)]
 pub(crate) struct Reading {
     container: Arc<Container>,
@@ -125,7 +124,7 @@ pub(crate) struct Reading {
     at: u64,
     end: u64,
     disk_reads: Arc<Semaphore>,
-    /// Whether to read from the disk even if the page cache has the data.
+    /// Whether to bypass the page cache.
     skips_cache: bool,
     /// Read-ahead of the next slice. Used only if the last slice had to come from the disk.
     ahead: Option<ReadTask>,
@@ -167,7 +166,7 @@ impl Reading {
         })
     }
 
-    /// Skips the page cache, so that the data on the disk is verified.
+    /// Bypasses the page cache, so that the data on the disk is verified.
     pub(crate) fn skip_cache(mut self) -> Self {
         self.skips_cache = true;
         self
@@ -366,7 +365,7 @@ fn read_twice(file: &DataFile, slice: Slice) -> Result<Vec<u8>, ReadFault> {
         read()
     });
     outcome.map_err(|error| match is_short(&error) {
-        true => ReadFault::Damaged("the file ends before the block does".to_owned()),
+        true => ReadFault::Damaged("the file ends in the middle of the block".to_owned()),
         false => ReadFault::Unreadable(error.to_string()),
     })
 }

@@ -24,11 +24,11 @@ use crate::container::{Container, CopyFile, CopyOrigin};
 use crate::disk::{Disk, DiskError};
 use crate::shared::Inner;
 
-/// Time without data after which the copy switches to the next source.
+/// Stall timeout after which the copy fails over to the next source.
 const STALL: Duration = Duration::from_secs(30);
-/// Length of the extents in which a large block is written. It is a multiple of the chunk size.
+/// Extent size for large blocks. A multiple of the chunk size.
 const EXTENT: usize = 4 << 20;
-/// Number of blocks that are compared at a time.
+/// Blocks compared per page.
 const PAGE: usize = 256;
 /// Pause after a failed comparison. Without it, the comparison would be repeated on every
 /// heartbeat.
@@ -115,8 +115,8 @@ async fn export(
     export.map_err(|error| CopyError::Source(error.to_string()))
 }
 
-/// Completes an existing replica from other replicas. Returns whether a comparison changed the
-/// replica's state or its number of blocks. Missing bytes are fetched in the background.
+/// Reconciles an existing replica with its peers. Returns whether a comparison changed the
+/// replica's state or its block count. Missing bytes are fetched in the background.
 async fn complete(
     datanode: &Arc<Inner>,
     container: &Arc<Container>,
@@ -143,11 +143,12 @@ async fn complete(
 enum Compared {
     /// The replica now lists every committed block.
     Complete,
-    /// The replica now lists every block of the source, but the source may itself be incomplete.
+    /// The replica now lists every block that the source lists, but the source may itself be
+    /// incomplete.
     Partial,
 }
 
-/// Compares the replica with one source after another, and adds the committed blocks that it lacks.
+/// Compares the replica with each source in turn, and adds the committed blocks that it lacks.
 /// Stops at the first source that is known to have all blocks. If there is no such source, the
 /// replica may still have collected all blocks from several incomplete ones.
 async fn compare(

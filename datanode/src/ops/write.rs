@@ -1,4 +1,4 @@
-//! Receives the data of a large block before the block is committed.
+//! Receives a large block's data before the block is committed.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::container::{Accepted, Container, Incoming};
 use crate::disk::{DiskError, Need};
 use crate::shared::Inner;
 
-/// Number of bytes that are written to the file at a time.
+/// Size of each file write, in bytes.
 const SLICE: usize = 1 << 20;
 
 pub(crate) async fn run(
@@ -91,7 +91,7 @@ fn check_wanted(
     Ok(())
 }
 
-/// Incoming bytes of a block, with a length limit and timeouts.
+/// Incoming block stream, with a length limit and timeouts.
 struct Source {
     data: Fuse<ByteStream>,
     idle: std::time::Duration,

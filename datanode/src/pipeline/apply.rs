@@ -1,5 +1,5 @@
 //! Applies a batch of log entries to one container: decides the result of each entry, writes all
-//! records together, and then changes the rows.
+//! records together, and then updates the rows.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -118,7 +118,7 @@ impl<'a> Plan<'a> {
         CommandAnswer::Done
     }
 
-    /// Writes the records and changes the rows. Returns whether the data of any block is missing in
+    /// Writes the records and updates the rows. Returns whether any block's data is missing from
     /// this replica.
     ///
     /// If there is no space for an entry's data, the entry is not applied at all. If the block were

@@ -1,6 +1,6 @@
-//! State machine of a pipeline: applies the entries of its log to containers on one disk.
+//! Pipeline state machine: applies log entries to the containers on one disk.
 //!
-//! A failed disk must not stop the other disks of the process. The pipelines on that disk return a
+//! A failed disk must not stop the process's other disks. The pipelines on that disk return a
 //! failure for every entry and never flush again. The log keeps their entries, and the SCM replaces
 //! the pipelines.
 //!
@@ -39,7 +39,7 @@ pub(crate) struct Inner {
     pub(crate) disk: Arc<Disk>,
     pub(crate) store: Arc<Store>,
     pub(crate) services: Reconcilers,
-    /// Row of the pipeline as it is stored in the index.
+    /// The pipeline's row, as stored in the index.
     row: Mutex<GroupRow>,
     pub(super) applied: Mutex<Progress>,
     pub(super) applied_bytes: AtomicU64,
@@ -81,7 +81,7 @@ impl PipelineMachine {
         })))
     }
 
-    /// Returns why the state machine has stopped, or `None` while it applies entries.
+    /// Returns why the state machine has stopped, or `None` if it is still running.
     pub(crate) fn failure(&self) -> Option<String> {
         self.disk.failure().or_else(|| self.stopped.get().map(ToString::to_string))
     }
@@ -205,7 +205,7 @@ impl PipelineMachine {
         Ok(answers)
     }
 
-    /// Returns the container, and creates it if necessary. Returns `None` if it belongs to another
+    /// Returns the container, creating it if necessary. Returns `None` if it belongs to another
     /// pipeline.
     pub(super) fn own_container(
         &self,

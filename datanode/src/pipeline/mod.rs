@@ -27,7 +27,7 @@ use crate::disk::{Changes, Disk, DiskError};
 use crate::store::Store;
 pub(crate) use machine::PipelineMachine;
 
-/// Returns the Raft group of a pipeline, which has the same id.
+/// Returns a pipeline's Raft group id, which equals the pipeline id.
 pub(crate) fn group_of(pipeline: PipelineId) -> GroupId {
     GroupId(pipeline.0)
 }
@@ -44,8 +44,7 @@ pub(crate) struct Pipeline {
 }
 
 impl Pipeline {
-    /// Returns the address at which the leader accepts blocks, or `None` if the leader is not
-    /// known.
+    /// Returns the leader's data endpoint, if the leader is known.
     pub(crate) fn leader_endpoint(&self) -> Option<Endpoint> {
         let (leader, _) = self.group.leader()?;
         self.members
@@ -126,7 +125,7 @@ pub(crate) struct Pipelines {
     services: Reconcilers,
     running: RwLock<BTreeMap<PipelineId, Arc<Pipeline>>>,
     stopped: Mutex<BTreeMap<PipelineId, Stopped>>,
-    /// Held while a pipeline is being started or stopped, which serializes these operations.
+    /// Serializes pipeline starts and stops.
     changing: tokio::sync::Mutex<()>,
     is_loaded: AtomicBool,
 }
@@ -195,9 +194,9 @@ impl Pipelines {
             .collect()
     }
 
-    /// If the state machine of a pipeline has stopped, stops this datanode's Raft member, too,
-    /// because a member must not acknowledge entries that it cannot apply. Pipelines that stopped
-    /// for lack of space resume from their logs once there is space again.
+    /// Stops the local Raft member of any pipeline whose state machine has stopped, because a
+    /// member must not acknowledge entries that it cannot apply. Pipelines that stopped for lack of
+    /// space resume from their logs once there is space again.
     pub(crate) async fn maintain(&self) {
         // If a pipeline is being started or stopped, the next heartbeat tries again.
         let Ok(_one_at_a_time) = self.changing.try_lock() else { return };
@@ -252,7 +251,7 @@ impl Pipelines {
     }
 
     /// Takes a disk out of service after it has failed during startup. The logs of its pipelines
-    /// are kept. Returns the error if the disk is not its cause, or if no other disk is left.
+    /// are kept. Returns the error if the disk did not cause it, or if no other disk is left.
     fn continue_without(&self, disk: &Disk, error: PipelineError) -> Result<(), PipelineError> {
         if let PipelineError::Disk(cause) = &error {
             disk.fail(format!("starting its pipelines: {cause}"));
@@ -327,7 +326,7 @@ impl Pipelines {
         Ok(started)
     }
 
-    /// Joins a pipeline. If the command is repeated, completes the steps that are still missing.
+    /// Joins a pipeline. Idempotent: a repeated command completes any remaining steps.
     pub(crate) async fn create(
         &self,
         pipeline: PipelineId,

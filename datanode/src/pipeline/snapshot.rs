@@ -1,4 +1,4 @@
-//! Snapshots of a pipeline. A member that has fallen too far behind to catch up from the log gets a
+//! Pipeline snapshots. A member that has fallen too far behind to catch up from the log receives a
 //! list of the committed blocks, and fetches their data itself.
 //!
 //! For a closed container, a snapshot contains only the final state, not the blocks. If a member's
@@ -38,8 +38,8 @@ enum Frame {
         #[cbor(default)]
         lacks_blocks: bool,
     },
-    /// Next blocks of the open container that the preceding `Container` frame describes, in
-    /// ascending order.
+    /// Next batch of blocks, in ascending order, for the open container described by the preceding
+    /// `Container` frame.
     #[n(1)]
     Blocks(#[n(0)] Vec<FrameBlock>),
 }
@@ -57,7 +57,7 @@ struct FrameBlock {
     index: u64,
 }
 
-/// Number of blocks in one frame. With the largest blocks, their checksums take about 1 MiB.
+/// Blocks per frame. At the maximum block size, their checksums total about 1 MiB.
 const BLOCKS_A_FRAME: usize = 256;
 
 /// Sends the containers one after another. A container may already include log entries after the
@@ -119,8 +119,8 @@ impl SnapshotSource for Unavailable {
     }
 }
 
-/// Collects a snapshot in a file, and installs it at the end. Only one frame is in memory at a
-/// time.
+/// Spools a snapshot to a file and installs it once it is complete. Only one frame is in memory at
+/// a time.
 pub(super) struct Sink {
     machine: PipelineMachine,
     spool: Spool,
@@ -198,14 +198,14 @@ fn end(
     container.lock_rows().change_state(state, row.is_damaged)
 }
 
-/// Replaces the committed blocks of an open container with the blocks of a snapshot. Data that
-/// already exists on this datanode is kept.
+/// Replaces an open container's committed blocks with those listed in a snapshot. Data that already
+/// exists on this datanode is kept.
 struct TakeOver {
     container: Arc<Container>,
     /// Whether the snapshot may lack blocks. If so, no blocks of this replica are deleted, because
     /// this may be the only replica that has them.
     lacks_blocks: bool,
-    /// Lowest possible number of the next block. `None` once the highest number has been used.
+    /// Lower bound on the next block number. `None` once the highest number has been used.
     from: Option<u64>,
 }
 
@@ -252,8 +252,8 @@ impl TakeOver {
         self.container.lock_rows().set_lacks_blocks(self.lacks_blocks)
     }
 
-    /// Deletes committed blocks that the snapshot does not have, from the end of the last frame up
-    /// to `last`. `None` means up to the end of the container.
+    /// Deletes committed blocks that are absent from the snapshot, from the end of the last frame
+    /// up to `last`. `None` means up to the end of the container.
     fn delete_others(
         &self,
         last: Option<u64>,
@@ -295,7 +295,8 @@ impl SnapshotSink for Sink {
     fn finish(mut self: Box<Self>, progress: Progress) -> Result<(), StorageFault> {
         match self.install(&progress) {
             Ok(()) => Ok(()),
-            // An error must not end the process while another disk is in service; see `apply`.
+            // An error must not terminate the process while another disk is in service; see
+            // `apply`.
             Err(error) => {
                 self.machine.stop(&error);
                 self.machine.health()

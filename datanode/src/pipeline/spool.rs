@@ -1,5 +1,5 @@
-//! Temporary file for the frames of a snapshot. It is unlinked as soon as it has been opened, so
-//! its space is released even if the process crashes.
+//! Temporary file for snapshot frames. It is unlinked as soon as it has been opened, so its space
+//! is released even if the process crashes.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufReader, BufWriter, Read, Seek, Write};
@@ -16,7 +16,7 @@ pub(super) enum Spool {
 }
 
 fn fault(error: impl std::fmt::Display) -> StorageFault {
-    StorageFault(format!("temporary file of a snapshot: {error}"))
+    StorageFault(format!("temporary snapshot file: {error}"))
 }
 
 impl Spool {
@@ -43,7 +43,7 @@ impl Spool {
         })
     }
 
-    /// Ends writing. The next read returns the first frame.
+    /// Switches from writing to reading, starting at the first frame.
     pub(super) fn rewind(&mut self) -> Result<(), StorageFault> {
         let mut file = match std::mem::replace(self, Self::Broken) {
             Self::Filling(file) => file.into_inner().map_err(|error| fault(error.error()))?,

@@ -1,4 +1,4 @@
-//! Interface of a pipeline's state machine to its Raft group.
+//! Implements the Raft state machine trait for pipelines.
 
 use std::sync::atomic::Ordering;
 

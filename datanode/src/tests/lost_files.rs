@@ -19,8 +19,7 @@ use crate::disk::{Changes, Index};
 use crate::store::Store;
 use crate::{Config, rebuild_index};
 
-/// Returns the reported state of the replica, and its numbers of committed, incomplete and lost
-/// blocks.
+/// Returns the replica's reported state and its committed, incomplete and lost block counts.
 fn reported(node: &Node) -> Option<(ReplicaState, u64, u64, u64)> {
     let report = node.world.scm.report(node.id, CONTAINER)?;
     let incomplete = report.missing_blocks + report.damaged_blocks;

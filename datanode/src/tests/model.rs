@@ -34,7 +34,7 @@ enum Op {
     Put(u8, u32),
     /// Data of a large block, and whether its commit follows.
     Stream(u8, u32, bool),
-    /// Stream that is interrupted.
+    /// Interrupted stream.
     Break(u8, u32),
     /// Commit of a block whose data was sent only to the other replicas.
     Missing(u8),
@@ -333,7 +333,7 @@ async fn run(dir: &Path, ops: Vec<Op>) {
     let mut disk = Disk::open(dir, &[]);
     for (step, op) in ops.into_iter().enumerate() {
         // Each step writes different data, even for the same block. A gateway that abandoned a
-        // write may write other data for the block later, and only one version is committed.
+        // write may write different data for the block later, and only one version is committed.
         let bytes =
             |local: u8, size: u32| content(u64::from(local) + 100 * step as u64, size as usize);
         match op {
@@ -487,7 +487,7 @@ async fn run(dir: &Path, ops: Vec<Op>) {
     );
 }
 
-/// Runs histories that failed in the past.
+/// Regression test: replays histories that once failed.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn known_histories_keep_exactly_the_acknowledged_blocks() {
     let histories = [

@@ -392,7 +392,7 @@ async fn a_leader_without_the_data_commits_it_only_if_a_majority_has_it() {
         checksums: ChunkChecksums::compute(&bytes),
         content: PutContent::Streamed,
     };
-    // The second follower first gets other data.
+    // The second follower initially receives different data.
     for (follower, data) in [(followers[0], 1), (followers[1], 2), (followers[1], 1)] {
         let refused = leader.datanode.put(&leader.replica(), cx(), put.clone()).await;
         assert_eq!(refused, Err(CallError::Rejected(PutRejected::NotWritten)));

@@ -45,7 +45,7 @@ pub(super) fn cx() -> CallContext {
     CallContext::local(RequestId::from_u128(1), Duration::from_secs(20))
 }
 
-/// Returns test data in which no part repeats, neither within a block nor between blocks.
+/// Returns test data that never repeats, either within a block or across blocks.
 pub(super) fn content(local: u64, length: usize) -> Bytes {
     let word = |i: u64| {
         let mixed = (local << 32 | i).wrapping_mul(0x9e37_79b9_7f4a_7c15);
@@ -301,7 +301,7 @@ impl ContainerAccess for LocalPeers {
     }
 }
 
-/// Components that all datanodes of a test share.
+/// Components shared by all datanodes in a test.
 #[derive(Debug, Clone)]
 pub(super) struct World {
     pub(super) scm: Arc<TestScm>,

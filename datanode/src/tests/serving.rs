@@ -116,7 +116,7 @@ async fn rejections_keep_their_types_over_http() {
         matches!(http.export(&at, cx(), export).await.map(|_| ()), Err(CallError::Rejected(_))),
         "still open"
     );
-    // A stream that its sender aborts does not create a block.
+    // A stream aborted by its sender does not create a block.
     let broken = WriteBlock {
         block: block(5),
         pipeline: PIPELINE,

@@ -131,7 +131,7 @@ async fn a_damaged_row_affects_only_its_block_and_is_reported() {
     })
     .await;
     assert_eq!(node.read(2, 0, 5000).await, Ok(content(2, 5000).to_vec()));
-    // The scrubber finds the row without a reader, and gets past it.
+    // The scrubber finds the bad row on its own, without a client read, and skips past it.
     let container = node.datanode.inner().store.get(CONTAINER).expect("there");
     container.set_damage_mark(false).await;
     let mut scrub = Scrub::new(Arc::clone(node.datanode.inner()), Arc::clone(&container.disk));

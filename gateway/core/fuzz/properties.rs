@@ -86,7 +86,7 @@ fn check_target_round_trip(parsed: &RequestTarget) {
     assert_eq!(again, parsed.query);
 }
 
-/// Input in pieces, as it might arrive from a connection.
+/// Input split into pieces, as it might arrive over the network.
 type Pieces<'d> = Vec<&'d [u8]>;
 
 /// The first byte of the input is a piece length, the second a test parameter, and the rest a body.

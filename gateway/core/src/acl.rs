@@ -78,7 +78,7 @@ pub(crate) fn group(uri: &str) -> Result<AclGroup, S3Error> {
     AclGroup::parse(uri).ok_or_else(|| S3Error::invalid_argument("Invalid group uri", "uri", uri))
 }
 
-/// Returns the error for a request that specifies an ACL neither in a header nor in its body.
+/// Returns the error for a request with no ACL in either its headers or its body.
 pub fn none_given() -> S3Error {
     S3Error::with_message(
         S3ErrorCode::MissingSecurityHeader,

@@ -12,7 +12,7 @@ use xxhash_rust::xxh64::Xxh64;
 
 use crate::encoding::base64_encode;
 
-/// Names of an algorithm in requests and responses.
+/// An algorithm's names on the wire.
 struct Names {
     /// Value in headers and in XML.
     value: &'static str,
@@ -62,7 +62,7 @@ pub(crate) fn checksum_element(algorithm: ChecksumAlgorithm) -> &'static str {
     names(algorithm).element
 }
 
-/// Function that calculates a checksum.
+/// The hash function underlying a checksum algorithm.
 enum Function {
     Crc(CrcAlgorithm),
     Sha(&'static ShaAlgorithm),
@@ -167,7 +167,7 @@ fn crc_checksum(algorithm: ChecksumAlgorithm, value: u64) -> Checksum {
     checksum(algorithm, &bytes[bytes.len() - algorithm.digest_bytes().min(bytes.len())..])
 }
 
-/// Returns the type of a multipart object's checksum if the client does not choose one.
+/// Returns the default checksum type for a multipart object.
 pub fn default_type(algorithm: ChecksumAlgorithm) -> ChecksumType {
     if algorithm == ChecksumAlgorithm::Crc64Nvme {
         ChecksumType::FullObject
@@ -179,14 +179,14 @@ pub fn default_type(algorithm: ChecksumAlgorithm) -> ChecksumType {
 /// Returns whether S3 supports this algorithm and type for multipart objects.
 pub fn is_supported(algorithm: ChecksumAlgorithm, kind: ChecksumType) -> bool {
     match kind {
-        // Only the CRCs of parts can be combined without reading the object's data again.
+        // Only CRCs can be combined across parts without rereading the data.
         ChecksumType::FullObject => crc_of(algorithm).is_some(),
         ChecksumType::Composite => algorithm != ChecksumAlgorithm::Crc64Nvme,
     }
 }
 
-/// Calculates a checksum of type `COMPOSITE`: the checksum of the parts' checksums. Returns `None`
-/// if a part has a checksum of another algorithm.
+/// Computes a `COMPOSITE` checksum: the checksum of the part checksums. Returns `None` if any part
+/// uses a different algorithm.
 pub fn composite<'c>(
     algorithm: ChecksumAlgorithm,
     parts: impl IntoIterator<Item = &'c Checksum>,
@@ -201,9 +201,9 @@ pub fn composite<'c>(
     Some(hasher.finish())
 }
 
-/// Calculates a checksum of type `FULL_OBJECT`, which covers the object's data, from the checksum
-/// and length of each part. Returns `None` if the algorithm does not support this or if a part has
-/// a checksum of another algorithm.
+/// Computes a `FULL_OBJECT` checksum, which covers the object's data, from each part's checksum and
+/// length. Returns `None` if the algorithm does not support this or if any part uses a different
+/// algorithm.
 pub fn full_object<'c>(
     algorithm: ChecksumAlgorithm,
     parts: impl IntoIterator<Item = (&'c Checksum, u64)>,

@@ -1,7 +1,7 @@
 //! Conditional requests, which depend on the current state of an object
 //! (<https://www.rfc-editor.org/rfc/rfc9110#section-13>).
 //!
-//! Conditions of reads are evaluated here. Conditions of writes are only parsed here: the OM
+//! Read preconditions are evaluated here. Write preconditions are only parsed here: the OM
 //! evaluates them as part of the write.
 
 use http::Method;
@@ -38,7 +38,7 @@ impl ETagCondition {
         Self::OneOf(header.split(',').map(|text| ETagPattern::parse(text.trim())).collect())
     }
 
-    /// Performs the strong comparison of `If-Match`: weak ETags never match.
+    /// Performs the strong comparison used by `If-Match`: weak ETags never match.
     pub fn matches_strongly(&self, etag: ETag) -> bool {
         match self {
             Self::Any => true,
@@ -46,7 +46,7 @@ impl ETagCondition {
         }
     }
 
-    /// Performs the weak comparison of `If-None-Match`: weak ETags match too.
+    /// Performs the weak comparison used by `If-None-Match`: weak ETags match too.
     pub fn matches_weakly(&self, etag: ETag) -> bool {
         match self {
             Self::Any => true,
@@ -89,7 +89,7 @@ pub struct ReadConditions {
     pub if_unmodified_since: Option<Timestamp>,
 }
 
-/// Result of evaluating the conditions of a read.
+/// Result of evaluating read preconditions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReadVerdict {
     Send,
@@ -105,8 +105,8 @@ pub enum SourceOf {
     Rename,
 }
 
-/// Returns the error `PreconditionFailed`, which names the header whose condition failed. If
-/// `which` is `None`, the error names no header.
+/// Returns a `PreconditionFailed` error that identifies the failing header, unless `which` is
+/// `None`.
 pub fn precondition_failed(which: Option<Precondition>, source: SourceOf) -> S3Error {
     let failed = S3Error::new(S3ErrorCode::PreconditionFailed);
     let Some(which) = which else { return failed };
@@ -235,12 +235,12 @@ pub fn reject_unsupported_conditions(
     };
     let conditions = ["if-match", "if-none-match", "if-modified-since", "if-unmodified-since"];
     match conditions.into_iter().find(|name| head.has_header(name) && !built.contains(name)) {
-        Some(name) => Err(S3Error::not_implemented(&format!("The header {name} of {operation}"))),
+        Some(name) => Err(S3Error::not_implemented(&format!("The {name} header for {operation}"))),
         None => Ok(()),
     }
 }
 
-/// Conditions of a delete other than `If-Match`: the object's modification time and its size.
+/// Delete preconditions other than `If-Match`: the object's modification time and size.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct DeleteConditions {
     pub if_modified: Option<Timestamp>,
@@ -299,7 +299,7 @@ impl IfRange {
 /// `If-Match` then always fails instead of being ignored, and `If-None-Match` always passes.
 pub const UNMATCHABLE: ETag = ETag { md5: types::Md5([0; 16]), parts: Some(0) };
 
-/// Condition of a write, which the OM evaluates.
+/// A write precondition, evaluated by the OM.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum WriteCondition {
     #[default]

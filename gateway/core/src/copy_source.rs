@@ -19,7 +19,7 @@ pub struct CopySource {
 }
 
 impl CopySource {
-    /// Returns the source that a request names, or `None` if the request is not a copy.
+    /// Returns the request's copy source, or `None` if the request is not a copy.
     pub fn from_head(head: &RequestHead) -> Result<Option<Self>, S3Error> {
         // This call also rejects a repeated header.
         if head.header(HEADER)?.is_none() {
@@ -62,8 +62,8 @@ impl CopySource {
     }
 }
 
-/// Removes scheme and host from a source that is written as a URL. Returns any other source
-/// unchanged, and `None` for a URL without a path.
+/// Strips the scheme and host from a URL-style source. Returns any other source unchanged, and
+/// `None` for a URL without a path.
 fn without_host(source: &str) -> Option<&str> {
     match source.strip_prefix("http://").or_else(|| source.strip_prefix("https://")) {
         Some(url) => url.split_once('/').map(|(_, path)| path),
@@ -72,7 +72,7 @@ fn without_host(source: &str) -> Option<&str> {
 }
 
 /// Parses `x-amz-rename-source`: a key in the same bucket, with or without a leading slash. The
-/// value never names the bucket: in bucket `b`, the source `b/k` is the key `b/k`, not `k`.
+/// value never includes the bucket name: in bucket `b`, the source `b/k` is the key `b/k`, not `k`.
 pub fn parse_rename_source(header: &str) -> Result<ObjectKey, S3Error> {
     let invalid = || {
         S3Error::invalid_argument(

@@ -1,4 +1,4 @@
-//! The date and time formats of S3. All times are in UTC.
+//! S3 date and time formats. All times are in UTC.
 
 use std::time::{Duration, SystemTime};
 
@@ -35,8 +35,8 @@ pub fn format_iso8601(at: Timestamp) -> String {
     )
 }
 
-/// Writes numbers over the zeros of a template. Each field has the offset at which it ends, and its
-/// value. Every request and every listed object needs a time, and `format!` is slow at padding.
+/// Writes numbers into a zero-filled template. Each field is an `(end offset, value)` pair. This
+/// runs for every request and every listed object, and `format!` is slow at padding.
 fn fill(template: &str, fields: &[(usize, u32)]) -> String {
     let mut text = template.as_bytes().to_vec();
     for &(mut end, mut value) in fields {
@@ -49,7 +49,8 @@ fn fill(template: &str, fields: &[(usize, u32)]) -> String {
     String::from_utf8(text).expect("only digits were replaced")
 }
 
-/// Formats the time of a bucket, object, part or upload for XML bodies: `1994-11-06T08:49:37.000Z`.
+/// Formats the timestamp of a bucket, object, part or upload for XML bodies:
+/// `1994-11-06T08:49:37.000Z`.
 ///
 /// Like S3, it truncates the time to whole seconds, the precision of `Last-Modified`. Clients that
 /// compare a listing with a HEAD response therefore see no difference.
@@ -109,8 +110,8 @@ pub fn parse_iso_basic(text: &str) -> Option<Timestamp> {
     timestamp(date, number(9, 11)?, number(11, 13)?, number(13, 15)?)
 }
 
-/// Parses the three date formats of HTTP (<https://www.rfc-editor.org/rfc/rfc9110#section-5.6.7>)
-/// and the one used in e-mail, which some clients send.
+/// Parses the three HTTP date formats (<https://www.rfc-editor.org/rfc/rfc9110#section-5.6.7>) and
+/// the one used in e-mail, which some clients send.
 ///
 /// ```
 /// use gateway_core::dates::parse_http_date;

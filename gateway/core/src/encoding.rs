@@ -1,4 +1,4 @@
-//! Percent-encoding, base64 and Latin-1, the encodings of text in S3 requests.
+//! Text encodings used in S3 requests: percent-encoding, base64 and Latin-1.
 
 use std::borrow::Cow;
 
@@ -43,7 +43,7 @@ pub fn percent_encode(bytes: &[u8], slash: Slash) -> String {
     out
 }
 
-/// Decodes a path, a query or a copy source once.
+/// Percent-decodes a path, query string or copy source exactly once.
 ///
 /// S3 decodes `+` as a space everywhere, so clients write a plus sign as `%2B`. Incomplete escapes,
 /// NUL and bytes that are not UTF-8 are rejected.

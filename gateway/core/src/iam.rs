@@ -1,4 +1,4 @@
-//! The AWS Query protocol of IAM and STS: requests are forms, responses are XML.
+//! The AWS Query protocol used by IAM and STS: form-encoded requests and XML responses.
 
 use std::collections::BTreeSet;
 
@@ -60,7 +60,7 @@ impl Call {
     }
 }
 
-/// The service that a request is for.
+/// The request's target service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Service {
     Iam,

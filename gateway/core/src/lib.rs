@@ -1,6 +1,6 @@
 //! The S3 protocol as pure functions from bytes and headers to typed values and XML.
 //!
-//! Nothing here waits, reads a clock or accesses a file; the current time is always an argument. A
+//! Nothing here blocks, reads a clock or performs I/O; the current time is always an argument. A
 //! request passes through these steps in order, and no step repeats a decision of an earlier one:
 //!
 //! 1. [`request`] splits the raw target and the `Host` header into bucket, key and query, and
@@ -11,8 +11,8 @@
 //!    an error that explains why there is none.
 //! 4. [`payload`] decodes the body and checks its signatures and checksums as it arrives.
 //!
-//! The other modules contain the types of individual operations. Parsers handle untrusted input:
-//! they limit the memory they use and never panic.
+//! The remaining modules define operation-specific types. Parsers handle untrusted input: they use
+//! bounded memory and never panic.
 
 pub mod access_log;
 pub mod acl;

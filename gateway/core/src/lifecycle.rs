@@ -1,4 +1,4 @@
-//! Lifecycle rules in response headers.
+//! Lifecycle-related response headers.
 
 use types::Timestamp;
 
@@ -11,7 +11,7 @@ pub fn expiration(at: Timestamp, rule: &str) -> String {
     format!("expiry-date=\"{}\", rule-id=\"{}\"", format_http_date(at), rule_id(rule))
 }
 
-/// Percent-encodes the ID of a rule for use in a header.
+/// Percent-encodes a rule ID for use in a header.
 pub fn rule_id(rule: &str) -> String {
     percent_encode(rule.as_bytes(), Slash::Encoded)
 }

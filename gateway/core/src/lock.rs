@@ -1,4 +1,4 @@
-//! Object lock headers and XML documents.
+//! Object Lock headers and XML documents.
 
 use types::{DefaultRetention, ObjectLock, Retention, RetentionMode, RetentionPeriod, Timestamp};
 
@@ -69,7 +69,7 @@ fn parse_until(text: &str) -> Result<Timestamp, S3Error> {
     })
 }
 
-/// Rejects a retention that has already ended, since it would not protect anything.
+/// Rejects a retain-until date in the past, since it would protect nothing.
 pub fn check_until(retention: Option<Retention>, now: Timestamp) -> Result<(), S3Error> {
     match retention {
         Some(retention) if retention.until <= now => {
@@ -158,7 +158,7 @@ pub fn configuration_xml(default: Option<DefaultRetention>) -> String {
     })
 }
 
-/// Parses a `Retention` document. `None` means that the client removes the retention
+/// Parses a `Retention` document. `None` means that the retention should be removed
 /// (<https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObjectRetention.html>).
 pub fn parse_retention(body: &[u8]) -> Result<Option<Retention>, S3Error> {
     let mut xml = XmlReader::enter(body, "Retention", 8)?;

@@ -1,4 +1,4 @@
-//! Metadata of an object, in the form of HTTP headers.
+//! Object metadata as carried in HTTP headers.
 //!
 //! Header values are bytes. They are stored as text with one character per byte (Latin-1), so
 //! clients get back exactly the bytes that they sent.
@@ -20,7 +20,7 @@ pub const DEFAULT_CONTENT_TYPE: &str = "binary/octet-stream";
 /// User metadata, and the standard headers that S3 stores with an object.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Metadata {
-    /// Names in lower case without `x-amz-meta-`, and their values. Sorted by name.
+    /// Name-value pairs, sorted by name. Names are lowercase and omit the `x-amz-meta-` prefix.
     pub user: Vec<(String, String)>,
     pub content_type: Option<String>,
     pub cache_control: Option<String>,
@@ -61,7 +61,7 @@ impl Metadata {
         })
     }
 
-    /// Adds the headers of a GET or HEAD response.
+    /// Adds the metadata headers to a GET or HEAD response.
     pub fn write(&self, headers: &mut HeaderMap) {
         let content_type = self.content_type.as_deref().unwrap_or(DEFAULT_CONTENT_TYPE);
         insert(headers, header::CONTENT_TYPE, content_type);
@@ -176,15 +176,15 @@ pub fn parse_storage_class(head: &RequestHead) -> Result<Option<String>, S3Error
         .filter(|class| class != "STANDARD"))
 }
 
-/// Object lock headers that Trioxide supports. S3 also has others.
+/// The subset of S3's Object Lock headers that Trioxide supports.
 const LOCK_HEADERS: [&str; 3] = [
     "x-amz-object-lock-mode",
     "x-amz-object-lock-retain-until-date",
     "x-amz-object-lock-legal-hold",
 ];
 
-/// Rejects headers that ask for a feature that is not implemented. Silently ignoring them would
-/// mislead the client, which is most dangerous for locks.
+/// Rejects headers that request an unimplemented feature. Silently ignoring them would mislead the
+/// client, which is most dangerous for locks.
 pub fn reject_unsupported_headers(head: &RequestHead) -> Result<(), S3Error> {
     for name in head.headers.keys() {
         let name = name.as_str();

@@ -1,4 +1,4 @@
-//! The address of a client that connects through proxies.
+//! Determines the client address behind reverse proxies.
 //!
 //! Any client can forge forwarding headers such as `X-Forwarded-For`, so they are honored only if
 //! they come from a trusted proxy.
@@ -19,7 +19,7 @@ pub struct Tls {
     pub cipher: Option<&'static str>,
 }
 
-/// The other end of a connection, which is the client or a proxy.
+/// The remote end of a connection: either the client or a proxy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Peer {
     pub address: SocketAddr,
@@ -65,7 +65,7 @@ pub fn client_network(address: IpAddr) -> IpAddr {
 pub struct TrustedProxies(Vec<Network>);
 
 impl TrustedProxies {
-    /// Returns `None` if a network is invalid or contains all addresses.
+    /// Returns `None` if a network is invalid or matches every address.
     pub fn parse(networks: &[String]) -> Option<Self> {
         let parse = |text: &String| Network::parse(text).filter(|network| !network.is_everything());
         networks.iter().map(parse).collect::<Option<_>>().map(Self)
@@ -75,7 +75,7 @@ impl TrustedProxies {
         self.0.iter().any(|network| network.contains(address))
     }
 
-    /// Finds the client of a request. Each proxy appends the address of its own client to
+    /// Determines the originating client. Each proxy appends the address of its own client to
     /// `X-Forwarded-For`, so the client is the last address that is not a trusted proxy. Earlier
     /// entries come from the client, which may have forged them. If the client's address cannot be
     /// parsed, it stays unknown. Using the proxy's address instead could give the client rights
@@ -115,7 +115,7 @@ fn values(headers: &HeaderMap, name: &str) -> Vec<String> {
         .collect()
 }
 
-/// Parses an address. Some proxies add the port.
+/// Parses an address. Some proxies append a port.
 fn address_of(entry: &str) -> Option<IpAddr> {
     let bare =
         entry.strip_prefix('[').and_then(|rest| rest.split_once(']')).map(|(address, _)| address);
@@ -165,7 +165,7 @@ mod tests {
             ("10.0.0.1", "unknown, 10.9.9.9, 203.0.113.7", "203.0.113.7"),
             ("10.0.0.1", "198.51.100.1, ", "198.51.100.1"),
             ("10.0.0.1", ",198.51.100.1,,10.0.0.2, ,", "198.51.100.1"),
-            // The client's address stays unknown. The proxy's address does not replace it.
+            // The client address stays unknown instead of falling back to the proxy's address.
             ("10.0.0.1", "unknown, 10.0.0.2", "-"),
             ("10.0.0.1", "10.0.0.3, unknown", "-"),
             ("10.0.0.1", "_hidden", "-"),

@@ -14,7 +14,7 @@ pub enum RangeRequest {
     Suffix(u64),
 }
 
-/// A range of bytes that exist in an object. Both ends are included, so it is never empty.
+/// An inclusive byte range within an object. Never empty.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ByteRange {
     first: u64,
@@ -83,8 +83,8 @@ impl RangeRequest {
         size == 0 && matches!(self, Self::Suffix(1..))
     }
 
-    /// Clamps the range to an object of `size` bytes. Returns the error `InvalidRange` if the
-    /// object has no bytes in the range.
+    /// Clamps the range to an object of `size` bytes. Fails with `InvalidRange` if the range is
+    /// unsatisfiable.
     pub fn resolve(self, size: u64) -> Result<ByteRange, S3Error> {
         let end = size.checked_sub(1);
         let range = match (self, end) {
@@ -141,8 +141,8 @@ pub fn resolve_copy_source_range(range: RangeRequest, size: u64) -> Result<ByteR
     }
 }
 
-/// Parses a number that consists only of digits. If it does not fit into `u64`, it is beyond the
-/// end of every object, and the result is `u64::MAX`.
+/// Parses a string of digits. On overflow, saturates to `u64::MAX`, which is past the end of any
+/// object.
 fn saturating_number(text: &str) -> Option<u64> {
     let digits = !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
     digits.then(|| text.parse().unwrap_or(u64::MAX))

@@ -1,16 +1,15 @@
-//! The region of a gateway: the one that clients sign for and that buckets report as their
-//! location.
+//! The gateway's region, which clients sign for and buckets report as their location.
 
 use crate::error::{S3Error, S3ErrorCode};
 
 /// Setting that accepts signatures for every region.
 const ANY: &str = "any";
-/// Region that a gateway reports if it accepts any.
+/// Region reported by a gateway that accepts any region.
 const DEFAULT: &str = "us-east-1";
 /// Maximum length of a region's name.
 const MAX_NAME: usize = 64;
 
-/// A region with a valid name.
+/// A validated region.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Region {
     name: String,
@@ -77,7 +76,7 @@ impl Region {
         stored.filter(|_| self.accepts_any).unwrap_or(&self.name)
     }
 
-    /// Returns whether the owner of a bucket may create it again. S3 allows this only in
+    /// Returns whether an owner may re-create an existing bucket. S3 allows this only in
     /// `us-east-1`.
     pub fn allows_repeated_creation(&self, constraint: Option<&str>) -> bool {
         self.for_bucket(constraint) == DEFAULT
@@ -96,7 +95,7 @@ fn is_name(text: &str) -> bool {
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
 }
 
-/// Returns whether a name has the form of an AWS region, such as `eu-central-1`.
+/// Returns whether a name looks like an AWS region, such as `eu-central-1`.
 fn is_region_of_aws(text: &str) -> bool {
     let Some((place, number)) = text.rsplit_once('-') else { return false };
     let is_number = !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit());

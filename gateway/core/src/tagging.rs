@@ -1,4 +1,4 @@
-//! Tags of objects in headers and XML
+//! Object tags in headers and XML
 //! (<https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObjectTagging.html>).
 
 use bucket_config::Invalid;
@@ -14,7 +14,7 @@ use crate::xml::{MalformedXml, XmlOut, XmlReader};
 pub struct TagSet(Vec<(String, String)>);
 
 impl TagSet {
-    /// Checks the tags of an object and sorts them.
+    /// Validates and sorts an object's tags.
     pub fn new(mut tags: Vec<(String, String)>) -> Result<Self, S3Error> {
         if tags.len() > MAX_OBJECT_TAGS {
             let why = format!("Object tags cannot be greater than {MAX_OBJECT_TAGS}");
@@ -30,7 +30,7 @@ impl TagSet {
         self.0
     }
 
-    /// Parses `x-amz-tagging`, which has the form of a query string.
+    /// Parses `x-amz-tagging`, which is encoded like a query string.
     pub fn of_header(head: &RequestHead) -> Result<Option<Self>, S3Error> {
         head.header("x-amz-tagging")?.map(|text| Self::parse_header(&text)).transpose()
     }

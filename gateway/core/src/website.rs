@@ -1,4 +1,4 @@
-//! Redirects and error pages of buckets that serve websites.
+//! Redirects and error pages for static website hosting.
 
 use bucket_config::website::Redirection;
 use http::{HeaderValue, header};

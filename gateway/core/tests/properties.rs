@@ -1,5 +1,5 @@
-//! Checks the properties of the fuzz targets on their seeds and on random bytes. If a fuzzer finds
-//! an input that fails, add it to the seeds.
+//! Runs the fuzz targets' property checks on the seed corpus and on random bytes. If a fuzzer finds
+//! a failing input, add it to the corpus.
 
 #[path = "../fuzz/properties.rs"]
 mod properties;

@@ -1,4 +1,4 @@
-//! Transfers chunks of blocks over gRPC.
+//! Transfers block data over gRPC, in chunks.
 
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -30,7 +30,7 @@ fn failed(error: impl ToString) -> ClientError {
     ClientError::Block(error.to_string())
 }
 
-/// Connection to the datanode of a pipeline. Clones share it.
+/// Connection to a pipeline's datanode, shared between clones.
 #[derive(Clone)]
 pub(crate) struct Datanode {
     grpc: Grpc<Channel>,

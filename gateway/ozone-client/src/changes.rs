@@ -106,8 +106,8 @@ impl OzoneClient {
         self.ask(Command::RenameKey, request).await.map(drop)
     }
 
-    /// Deletes a file or an empty directory. If `recursive` is set, also deletes a directory with
-    /// everything in it.
+    /// Deletes a file or an empty directory. If `recursive` is set, non-empty directories are
+    /// deleted too.
     pub async fn delete(
         &mut self,
         bucket: (&VolumeName, &BucketName),
@@ -184,7 +184,7 @@ impl OzoneClient {
         }
     }
 
-    /// Returns `None` if neither a file nor a directory has this path.
+    /// Returns `None` if nothing exists at this path.
     async fn find(
         &mut self,
         bucket: (&VolumeName, &BucketName),

@@ -28,9 +28,9 @@ use crate::ClientError;
 use crate::blocks::Datanode;
 use crate::rpc::{Connection, Credentials};
 
-/// Size of written chunks.
+/// Chunk size for writes.
 const CHUNK: usize = 4 << 20;
-/// Number of bytes that each checksum of a written chunk covers.
+/// Number of bytes covered by each checksum when writing.
 const BYTES_PER_CHECKSUM: u32 = 1 << 20;
 /// Maximum number of chunk reads in flight.
 const PARALLEL: usize = 4;
@@ -38,13 +38,13 @@ const PARALLEL: usize = 4;
 const CHUNKS_PER_COMMIT: usize = 8;
 /// Time after which an idle connection is not reused, because the OM may have closed it.
 const MAX_IDLE: Duration = Duration::from_secs(10);
-/// Number of entries in a page of a directory listing.
+/// Page size for directory listings.
 const PAGE: u64 = 1_000;
 
 /// A file or directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
-    /// Path in the bucket, without slashes at either end.
+    /// Path in the bucket, without leading or trailing slashes.
     pub path: String,
     pub is_directory: bool,
     pub size: u64,
@@ -66,17 +66,17 @@ impl Entry {
     }
 }
 
-/// Client of one cluster.
+/// Client for a single cluster.
 pub struct OzoneClient {
     oms: Vec<String>,
     credentials: Credentials,
     /// Cryptographically secure source of random numbers.
     random: Box<dyn Fn() -> u128 + Send + Sync>,
-    /// TLS settings for the data port; `None` uses plain connections.
+    /// TLS settings for the data port; `None` uses plaintext connections.
     tls: Option<Arc<ClientConfig>>,
-    /// Connection to the OM in use, and the time of its last response.
+    /// Connection to the current OM, and the time of its last response.
     connection: Option<(Connection, Instant)>,
-    /// Index in `oms` of the OM in use.
+    /// Index of the current OM in `oms`.
     current: usize,
     datanodes: BTreeMap<String, Datanode>,
 }
@@ -88,8 +88,7 @@ impl fmt::Debug for OzoneClient {
 }
 
 impl OzoneClient {
-    /// Creates a client for the OMs at these addresses. It connects when it sends the first
-    /// command.
+    /// Creates a client for the OMs at these addresses. It connects lazily, on the first command.
     pub fn new(
         oms: Vec<String>,
         credentials: Credentials,

@@ -1,8 +1,8 @@
-//! Client for the protocols of Apache Ozone. It works with every Trioxide gateway that serves these
+//! Client for Apache Ozone's protocols. It works with every Trioxide gateway that serves these
 //! protocols, and with other servers that accept a token.
 //!
 //! [`OzoneClient`] sends commands to the OMs of one cluster and fails over to the next one if an OM
-//! fails. [`OzoneClient::read`] and [`OzoneClient::write`] transfer the content of files.
+//! fails. [`OzoneClient::read`] and [`OzoneClient::write`] transfer file contents.
 
 mod blocks;
 mod changes;
@@ -44,7 +44,7 @@ impl ClientError {
         Self::Status { status, message: message.into() }
     }
 
-    /// Returns the error in a response whose status is not `OK`.
+    /// Converts a non-`OK` response into an error.
     pub(crate) fn refused(response: Response) -> Self {
         let status = Status::try_from(response.status).unwrap_or(Status::Unspecified);
         Self::status(status, response.message.unwrap_or_default())

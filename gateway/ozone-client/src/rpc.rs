@@ -21,7 +21,7 @@ use crate::ClientError;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const CALL_TIMEOUT: Duration = Duration::from_secs(60);
-/// Maximum length of a response. A page of a listing takes far less.
+/// Maximum response length. A listing page is far smaller.
 const MAX_RESPONSE: usize = 128 << 20;
 
 /// Access key and secret key with which the client logs in.
@@ -72,14 +72,14 @@ impl Connection {
     ) -> Result<Self, ClientError> {
         let connecting = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await;
         let stream = connecting
-            .map_err(|_| ClientError::Unreachable(format!("{address} does not respond")))?
+            .map_err(|_| ClientError::Unreachable(format!("{address} is not responding")))?
             .map_err(|error| ClientError::Unreachable(format!("{address}: {error}")))?;
         stream.set_nodelay(true)?;
         let client_id = Bytes::copy_from_slice(&random.to_be_bytes());
         let mut connection = Self { stream, client_id, next: 0 };
         timeout(CALL_TIMEOUT, connection.log_in(credentials, random))
             .await
-            .map_err(|_| ClientError::Unreachable(format!("{address} does not respond")))??;
+            .map_err(|_| ClientError::Unreachable(format!("{address} is not responding")))??;
         Ok(connection)
     }
 
@@ -118,7 +118,7 @@ impl Connection {
         });
         let (header, answer) = answered
             .await
-            .map_err(|_| ClientError::Unreachable("the OM does not respond".into()))??;
+            .map_err(|_| ClientError::Unreachable("the OM is not responding".into()))??;
         if header.call_id != self.next {
             return Err(ClientError::Unexpected);
         }

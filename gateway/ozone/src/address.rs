@@ -1,4 +1,4 @@
-//! Addresses of files: `ofs://cluster/volume/bucket/path` and `o3fs://bucket.volume.cluster/path`.
+//! File addresses: `ofs://cluster/volume/bucket/path` and `o3fs://bucket.volume.cluster/path`.
 
 use std::fmt;
 
@@ -8,7 +8,7 @@ use types::{BucketName, VolumeName};
 /// A parsed address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Address {
-    /// Service id of a cluster in the configuration, or `host:port` of one server.
+    /// A configured cluster's service id, or a single server's `host:port`.
     pub service: String,
     pub place: Place,
 }

@@ -1,5 +1,5 @@
-//! Checksums of chunks. Clients send one for each fixed-size section of a chunk, and verify those
-//! that the server returns.
+//! Chunk checksums. Clients send one for each fixed-size section of a chunk, and verify those that
+//! the server returns.
 
 use aws_lc_rs::digest::{SHA256, digest};
 use bytes::Bytes;
@@ -17,7 +17,7 @@ pub enum ChecksumError {
     Type,
 }
 
-/// Checks the data of a chunk.
+/// Verifies a chunk's data against its checksums.
 pub fn verify(data: &[u8], checksums: &ChecksumData) -> Result<(), ChecksumError> {
     let kind = ChecksumType::try_from(checksums.kind).map_err(|_| ChecksumError::Type)?;
     let sum: fn(&[u8]) -> Vec<u8> = match kind {
@@ -49,8 +49,9 @@ pub fn crc32c_data(bytes_per_checksum: u32, checksums: &[u32]) -> ChecksumData {
     }
 }
 
-/// Combines CRC32C checksums, so that each result covers `count` consecutive chunks. Each chunk has
-/// `chunk` bytes; only the last one may be shorter. `length` is the total length of the chunks.
+/// Combines CRC32C checksums, so that each result covers `count` consecutive chunks. Each chunk is
+/// `chunk` bytes long; only the last one may be shorter. `length` is the total length of the
+/// chunks.
 pub fn combine(checksums: &[u32], chunk: usize, length: u64, count: usize) -> Vec<u32> {
     let last = length.saturating_sub((chunk * checksums.len().saturating_sub(1)) as u64) as usize;
     let size = |at: usize| if at + 1 == checksums.len() { last } else { chunk };
@@ -73,7 +74,7 @@ mod tests {
 
     #[test]
     fn each_type_of_checksum_is_verified() {
-        // The check values of "123456789" in the catalog of CRC algorithms.
+        // The standard check values for "123456789" from the CRC catalog.
         let table = [
             (ChecksumType::Crc32, vec![0xcb, 0xf4, 0x39, 0x26]),
             (ChecksumType::Crc32c, vec![0xe3, 0x06, 0x92, 0x83]),

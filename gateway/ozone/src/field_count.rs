@@ -1,12 +1,12 @@
 //! Counts the fields of a protobuf message before it is decoded.
 //!
-//! An empty list element takes two bytes in a message, but hundreds in memory. Even a message that
-//! is short enough to be accepted could therefore need more memory than the server has.
+//! An empty list element takes two bytes on the wire, but hundreds in memory. Even a message within
+//! the size limit could therefore need more memory than the server has.
 
 use bytes::Buf;
 use prost::encoding::{WireType, decode_key, decode_varint};
 
-/// Maximum nesting depth of the messages that clients send.
+/// Maximum nesting depth of client messages.
 const MAX_DEPTH: usize = 12;
 
 /// Returns the number of strings, list elements and messages in a message, at all levels. A string
@@ -29,9 +29,9 @@ fn count(mut rest: &[u8], depth: usize) -> usize {
     fields
 }
 
-/// Removes the first field and returns its content. `Some(None)` stands for a number or a group
-/// marker, which has no content to search. `None` stands for the end of the message or an invalid
-/// field.
+/// Consumes the next field and returns its payload. Returns `Some(None)` for a number or group
+/// marker, which has no payload to descend into, and `None` at the end of the message or on an
+/// invalid field.
 fn next_field<'m>(rest: &mut &'m [u8]) -> Option<Option<&'m [u8]>> {
     if rest.is_empty() {
         return None;

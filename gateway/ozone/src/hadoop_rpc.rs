@@ -58,7 +58,7 @@ pub fn parse_opening(bytes: [u8; OPENING_BYTES]) -> Result<Authentication, Inval
     }
 }
 
-/// Returns the connection header of a client that logs in.
+/// Returns the connection header sent by an authenticating client.
 pub fn opening() -> [u8; OPENING_BYTES] {
     let [a, b, c, d] = MAGIC;
     [a, b, c, d, VERSION, 0, 0xdf]
@@ -87,7 +87,7 @@ impl CallId {
         }
     }
 
-    /// Returns the id in a request's header.
+    /// Returns the id as encoded in a request header.
     pub fn to_request(self) -> i32 {
         match self {
             Self::Context => Self::CONTEXT,
@@ -110,7 +110,7 @@ pub enum Frame {
     Ping,
     Sasl(SaslMessage),
     Call(Call),
-    /// The client closes the connection.
+    /// The client is closing the connection.
     Close,
 }
 
@@ -120,7 +120,7 @@ pub struct Call {
     /// Identifies the client process, even after it reconnects.
     pub client_id: Bytes,
     pub method: MethodHeader,
-    /// Encoded request, without its length.
+    /// Encoded request, without its length prefix.
     pub request: Bytes,
 }
 
@@ -138,7 +138,7 @@ pub enum InvalidFrame {
     Kind,
 }
 
-/// Parses the content of a frame, without its length.
+/// Parses a frame whose length prefix has been stripped.
 pub fn parse_frame(mut frame: Bytes) -> Result<Frame, InvalidFrame> {
     let header = RequestHeader::decode_length_delimited(&mut frame)?;
     if header.operation == Some(Operation::Close as i32) {
@@ -170,7 +170,7 @@ fn delimited(frame: &mut Bytes) -> Result<Bytes, InvalidFrame> {
     Ok(frame.split_to(length))
 }
 
-/// Java exceptions that a response can name. The exception determines how the client reacts.
+/// Java exceptions that a response can report. The exception determines how the client reacts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Exception {
     /// The client tries each OM once before it fails.
@@ -183,7 +183,7 @@ pub enum Exception {
     NoSuchProtocol,
     /// The client fails without retrying.
     VersionMismatch,
-    /// The client tries the same OM again, after 2 seconds, 4 seconds and so on.
+    /// The client retries the same OM after 2 seconds, 4 seconds, and so on.
     LeaderNotReady,
     /// The client tries the next OM.
     Other,
@@ -215,12 +215,12 @@ impl Exception {
     }
 }
 
-/// Returns the frame of a successful response.
+/// Encodes a success response frame.
 pub fn success(id: CallId, client_id: &Bytes, response: &impl Message) -> Vec<u8> {
     frame(&header(id, client_id, RpcStatus::Success), Some(response))
 }
 
-/// Returns the frame of a failed call. After a fatal failure, the server closes the connection.
+/// Encodes an error response frame. After a fatal failure, the server closes the connection.
 pub fn failure(
     id: CallId,
     client_id: &Bytes,
@@ -261,12 +261,12 @@ fn frame(header: &impl Message, message: Option<&impl Message>) -> Vec<u8> {
     frame
 }
 
-/// Returns the frame of a message that is not a call, such as a login step.
+/// Encodes a frame for a non-call message, such as a login step.
 pub fn request(id: CallId, client_id: &Bytes, message: &impl Message) -> Vec<u8> {
     frame(&request_header(id, client_id), Some(message))
 }
 
-/// Returns the frame of a call.
+/// Encodes a call frame.
 pub fn call(
     id: u32,
     client_id: &Bytes,

@@ -1,13 +1,13 @@
-//! The protocols of Apache Ozone's clients as pure functions: Hadoop RPC with its login, the
-//! messages of the OM, and the messages of datanodes.
+//! Sans-I/O implementation of Apache Ozone's client protocols: Hadoop RPC and its login handshake,
+//! OM messages, and datanode messages.
 //!
-//! Nothing here waits, reads a clock or accesses a file. The gateway uses the server side of these
+//! Nothing here blocks, reads a clock or accesses a file. The gateway uses the server side of these
 //! protocols, and `trioxide fs` the client side.
 //!
 //! - [`hadoop_rpc`] splits a connection into frames, and frames into messages.
-//! - [`login`] checks or creates the DIGEST-MD5 responses for a login with a token.
+//! - [`login`] verifies and generates DIGEST-MD5 responses for token authentication.
 //! - [`token`] reads and writes tokens in the formats that clients store and send.
-//! - [`messages`] has the protobuf messages, with Ozone's field numbers.
+//! - [`messages`] defines the protobuf messages, with Ozone's field numbers.
 //! - [`field_count`] bounds the memory that a message needs once it is decoded.
 //! - [`names`] validates the names and paths that clients send.
 //! - [`address`] parses `ofs://` and `o3fs://` addresses.

@@ -1,4 +1,4 @@
-//! Login with a token and DIGEST-MD5 ([RFC 2831](https://www.rfc-editor.org/rfc/rfc2831)).
+//! Token authentication using DIGEST-MD5 ([RFC 2831](https://www.rfc-editor.org/rfc/rfc2831)).
 //!
 //! The token's identifier serves as the user name. The client proves that it knows the token's
 //! password without sending it. This is the strongest token mechanism that Hadoop's clients
@@ -47,7 +47,7 @@ impl Challenge {
         Self { nonce: BASE64_STANDARD.encode(random.to_be_bytes()) }
     }
 
-    /// Returns the message that offers a login with a token.
+    /// Returns the message that offers token authentication.
     pub fn offer(&self) -> SaslMessage {
         let text = format!(
             "realm=\"{REALM}\",nonce=\"{}\",qop=\"auth\",charset=utf-8,algorithm=md5-sess",
@@ -71,7 +71,7 @@ impl Challenge {
 /// A client's response to a challenge.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Answer {
-    /// Identifier of the token.
+    /// Token identifier.
     pub identifier: Vec<u8>,
     user: String,
     nonce: String,
@@ -115,8 +115,8 @@ impl Answer {
         })
     }
 
-    /// Checks the response with the token's password. Returns the message that ends the login and
-    /// proves to the client that the server knows the password too.
+    /// Verifies the response against the token's password. Returns the message that completes the
+    /// login and proves to the client that the server knows the password too.
     pub fn verify(&self, challenge: &Challenge, password: &[u8]) -> Option<SaslMessage> {
         let expected = self.digest("AUTHENTICATE", password);
         let is_right = bool::from(expected.as_bytes().ct_eq(self.response.as_bytes()));

@@ -1,4 +1,4 @@
-//! Names and paths that clients send.
+//! Client-supplied names and paths.
 
 use types::{BucketName, ObjectKey, VolumeName};
 
@@ -21,13 +21,13 @@ pub fn parse_bucket(name: &str) -> Result<BucketName, InvalidName> {
     BucketName::parse(name).map_err(|_| InvalidName::Bucket(name.into()))
 }
 
-/// A path in a bucket, without slashes at either end. It is empty for the bucket itself.
+/// A path in a bucket, without leading or trailing slashes. It is empty for the bucket itself.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FilePath(String);
 
 impl FilePath {
-    /// Parses a path that a client sent. Repeated slashes count as one, as in Ozone. Returns an
-    /// error for the names `.` and `..`, and for colons, which Hadoop paths cannot contain.
+    /// Parses a client-supplied path. Repeated slashes are collapsed, as in Ozone. Returns an error
+    /// for the names `.` and `..`, and for colons, which Hadoop paths cannot contain.
     pub fn parse(path: &str) -> Result<Self, InvalidName> {
         let names: Vec<&str> = path.split('/').filter(|name| !name.is_empty()).collect();
         if names.iter().any(|name| matches!(*name, "." | "..") || name.contains(':')) {
@@ -65,7 +65,7 @@ impl FilePath {
         if self.is_root() { String::new() } else { format!("{}/", self.0) }
     }
 
-    /// Returns the directory that contains this path, or `None` for the bucket itself.
+    /// Returns the parent directory, or `None` for the bucket itself.
     pub fn parent(&self) -> Option<Self> {
         if self.is_root() {
             return None;

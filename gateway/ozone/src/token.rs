@@ -1,4 +1,4 @@
-//! Hadoop's tokens, in the formats in which clients store and send them.
+//! Hadoop tokens and their file and wire formats.
 //!
 //! ```text
 //! token  identifier · password · kind · service, each with its length in front
@@ -11,9 +11,9 @@ use base64::Engine;
 use base64::engine::DecodePaddingMode;
 use base64::engine::general_purpose::{GeneralPurpose, GeneralPurposeConfig};
 
-/// Kind of tokens that clients use to log in to the OM.
+/// Token kind for OM logins.
 pub const OM_KIND: &str = "OzoneToken";
-/// Kind of block tokens.
+/// Token kind for block tokens.
 pub const BLOCK_KIND: &str = "HDDS_BLOCK_TOKEN";
 
 /// Clients do not write padding, but they accept it.
@@ -45,14 +45,14 @@ impl fmt::Debug for Token {
 pub enum InvalidToken {
     #[error("the token is not base64 text")]
     Text,
-    #[error("the token is truncated or has additional bytes")]
+    #[error("the token is truncated or has trailing bytes")]
     Length,
     #[error("this is not a Hadoop token file")]
     File,
 }
 
 impl Token {
-    /// Returns the form in which clients send block tokens.
+    /// Encodes the token in the text format that clients use for block tokens.
     pub fn to_url_text(&self) -> String {
         URL_TEXT.encode(self.to_bytes())
     }
@@ -75,7 +75,7 @@ impl Token {
         file
     }
 
-    /// Returns the tokens of a token file.
+    /// Parses the tokens in a token file.
     pub fn read_file(file: &[u8]) -> Result<Vec<Self>, InvalidToken> {
         let mut rest = file.strip_prefix(MAGIC).ok_or(InvalidToken::File)?;
         let count = take_number(&mut rest)?;
@@ -180,7 +180,7 @@ mod tests {
             push_number(&mut bytes, number);
             bytes
         };
-        // Values of WritableUtils.writeVLong.
+        // Expected values match `WritableUtils.writeVLong`.
         assert_eq!(encoded(127), [127]);
         assert_eq!(encoded(128), [0x8f, 0x80]);
         assert_eq!(encoded(256), [0x8e, 1, 0]);

@@ -21,7 +21,7 @@ use super::AccessLogs;
 
 const DAY: u64 = 24 * 60 * 60 * 1000;
 
-/// Details of the record that only the operation knows.
+/// Record fields that only the operation handler can supply.
 #[derive(Debug, Default)]
 pub(crate) struct LogDetails {
     /// Whether the request was allowed only because of an ACL.
@@ -50,9 +50,9 @@ pub(crate) struct Arrival {
 #[derive(Debug)]
 pub(crate) struct Entry {
     logs: Arc<AccessLogs>,
-    /// Bucket of the request, if it has an access log.
+    /// The request's bucket, if it has access logging enabled.
     own: Option<Arc<LoggedBucket>>,
-    /// Source of a copy, if its bucket has an access log.
+    /// The copy source, if its bucket has access logging enabled.
     source: Option<(Arc<LoggedBucket>, CopySource)>,
     operation: Option<S3Operation>,
     record: Record,
@@ -63,9 +63,9 @@ pub(crate) struct Entry {
 }
 
 impl Entry {
-    /// Starts the record. Returns `None` if none of the request's buckets has an access log. The
-    /// home volume in `head` must already be set, because it determines which bucket a name refers
-    /// to.
+    /// Starts the record. Returns `None` if none of the request's buckets has access logging
+    /// enabled. The home volume in `head` must already be set, because it determines which bucket a
+    /// name refers to.
     pub(crate) fn start(
         logs: &Arc<AccessLogs>,
         head: &RequestHead,
@@ -114,22 +114,22 @@ impl Entry {
         }))
     }
 
-    /// Returns whether the OM must report if the request was allowed only because of an ACL. Only
-    /// access logs need this information.
+    /// Returns whether the OM needs to report when access was granted only by an ACL. Only access
+    /// logs use this.
     pub(crate) fn asks_for_acl(&self) -> bool {
         self.own.is_some()
     }
 
     pub(crate) fn set_operation(&mut self, head: &RequestHead, operation: S3Operation) {
         self.operation = Some(operation);
-        // Other operations ignore the header that names the source.
+        // Other operations ignore the copy source header.
         if !matches!(operation, S3Operation::CopyObject | S3Operation::UploadPartCopy) {
             self.source = None;
         }
         self.record.operation = operation_name(head, Some(operation), self.logs.config.names);
     }
 
-    /// Marks the request as a request to a website endpoint.
+    /// Marks this as a website request.
     pub(crate) fn set_visit(&mut self, head: &RequestHead) {
         self.source = None;
         self.record.operation = website_name(head);
@@ -166,7 +166,7 @@ impl Entry {
         self.received = at;
     }
 
-    /// Records the outcome once the head of the response is ready.
+    /// Records the outcome once the response head is ready.
     pub(crate) fn set_answer(
         &mut self,
         status: u16,

@@ -1,4 +1,4 @@
-//! List of the buckets that have an access log, as last read from the OM.
+//! Cached list of buckets with access logging enabled, refreshed from the OM.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ const TRIES: usize = 3;
 
 #[derive(Debug, Default)]
 pub(crate) struct Known {
-    /// Whether any bucket has an access log. If not, requests skip the lookup in the list.
+    /// Whether any bucket has access logging enabled. If not, requests skip the lookup.
     has_any: AtomicBool,
     list: RwLock<List>,
 }

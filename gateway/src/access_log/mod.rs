@@ -1,14 +1,13 @@
-//! Server access logs: collects records of requests and delivers them to the target buckets.
+//! Server access logs: collects request records and delivers them to the target buckets.
 //!
-//! The gateway asks the OM every few seconds which buckets have an access log ([`known`]), so a
-//! request to any other bucket costs only a map lookup. Records wait in memory ([`waiting`]) until
-//! there are enough of them or they have waited long enough. Then they are written to the target
-//! bucket as an object ([`crate::log_delivery`]). The writer is S3's log delivery service, so the
-//! target's policy must allow this service to write.
+//! The gateway polls the OM every few seconds for the buckets with logging enabled ([`known`]), so
+//! a request to any other bucket costs only a map lookup. Records are buffered in memory
+//! ([`waiting`]) until they reach a size or age threshold, then written to the target bucket as an
+//! object ([`crate::log_delivery`]). The write is made as S3's log delivery service, so the
+//! target's policy must grant that service write access.
 //!
 //! Delivery is best effort, as in S3. Records are lost if the process is killed while they are
-//! waiting, or if there is no memory for them. `gateway_access_log_records_lost_total` counts lost
-//! records.
+//! buffered, or if the buffer is full. `gateway_access_log_records_lost_total` counts lost records.
 
 mod entry;
 mod known;
@@ -39,8 +38,8 @@ pub struct AccessLogConfig {
     pub roll_after: Duration,
     /// Buffered size at which a bucket's records are delivered immediately.
     pub roll_bytes: usize,
-    /// Maximum memory for records that have not been delivered yet, in bytes. Further records are
-    /// lost. Each bucket may use only part of this memory.
+    /// Memory limit for undelivered records, in bytes. Records beyond the limit are dropped. No
+    /// single bucket may use all of it.
     pub memory: usize,
     /// Refresh interval for the list of buckets with access logs. A change made through another
     /// gateway can take this long to take effect here.
@@ -75,7 +74,7 @@ impl AccessLogs {
         Self { config, known: Known::default(), waiting: Mutex::default(), changed: Notify::new() }
     }
 
-    /// Whether the bucket has an access log.
+    /// Returns whether the bucket has access logging enabled.
     pub(crate) fn logs(&self, bucket: &BucketPath) -> bool {
         self.known.has_any() && self.known.get(bucket).is_some()
     }

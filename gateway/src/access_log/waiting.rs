@@ -7,7 +7,7 @@ use types::BucketId;
 
 use super::LogSpan;
 
-/// Records of one bucket and day, as lines.
+/// Buffered log lines for one bucket and day.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Lines {
     pub(crate) of: LogSpan,
@@ -36,7 +36,7 @@ impl Waiting {
         self.bytes_of.get(&bucket).copied().unwrap_or_default()
     }
 
-    /// Adds a record. Returns how many bytes are now waiting for this bucket and day. Only the
+    /// Adds a record. Returns how many bytes are now buffered for this bucket and day. Only the
     /// first record for a bucket and day sets `due`; later values are ignored.
     pub(crate) fn add(&mut self, bucket: BucketId, day: u64, line: &str, due: Instant) -> usize {
         let of = LogSpan { bucket, day };
@@ -55,8 +55,8 @@ impl Waiting {
         self.lines.values().map(|(_, due)| *due).min()
     }
 
-    /// Returns the buckets and days whose records are due: they have waited long enough, or there
-    /// are enough of them to fill a log object.
+    /// Returns the buckets and days whose records have reached the age or size threshold for
+    /// delivery.
     pub(crate) fn due(&self, now: Instant, enough: usize) -> Vec<LogSpan> {
         let is_due = |(_, (lines, due)): &(&LogSpan, &(Lines, Instant))| {
             *due <= now || lines.text.len() >= enough

@@ -1,5 +1,5 @@
-//! Parameters of administrative requests that the audit log records: which user, policy or key a
-//! request changes.
+//! Admin request parameters recorded in the audit log, which identify the user, policy or key being
+//! changed.
 
 use std::collections::BTreeMap;
 
@@ -59,15 +59,15 @@ const RECORDED: &[&str] = &[
     "acl",
 ];
 
-/// Bytes that the parameters of a request share equally, after JSON escaping. A list counts as one
-/// parameter.
+/// Byte budget, after JSON escaping, split equally among a request's parameters. A list counts as
+/// one parameter.
 const SHARED_BYTES: usize = 8192;
-/// Minimum share of a parameter. The longest valid ARN of a policy fits into it.
+/// Minimum budget per parameter. Large enough for the longest valid policy ARN.
 const MIN_SHARE: usize = 768;
-/// Parameters that are recorded for a caller who has not proved an identity, and the share of each.
+/// Parameters recorded for unauthenticated callers, and the byte budget for each.
 const OF_STRANGERS: [&str; 2] = ["RoleArn", "RoleSessionName"];
 const STRANGER_SHARE: usize = 160;
-/// Bytes of JSON around a name and its value: quotes, a colon and a comma.
+/// JSON overhead per parameter, in bytes: quotes, a colon and a comma.
 const PUNCTUATION: usize = 6;
 
 /// Parameters that identify the target of a request.
@@ -75,18 +75,18 @@ const PUNCTUATION: usize = 6;
 pub struct AuditParameters(Vec<(String, String)>);
 
 impl AuditParameters {
-    /// Gives each parameter its own share of the record, so that a client cannot push it out by
-    /// adding others.
+    /// Gives each parameter its own byte budget, so that a client cannot crowd one out by adding
+    /// more.
     pub fn new(parameters: &[(String, String)]) -> Self {
         Self::select(parameters, RECORDED, |count| (SHARED_BYTES / count).max(MIN_SHARE))
     }
 
-    /// Records very little, because anyone can send such a request.
+    /// Records a minimal set of parameters, because anyone can send an unauthenticated request.
     pub(crate) fn of_stranger(parameters: &[(String, String)]) -> Self {
         Self::select(parameters, &OF_STRANGERS, |_| STRANGER_SHARE)
     }
 
-    /// Records the parameters with these names. `share` gets the number of names that are present.
+    /// Records the listed parameters. `share` maps the number present to the byte budget for each.
     fn select(
         parameters: &[(String, String)],
         names: &[&str],
@@ -128,7 +128,7 @@ impl Serialize for AuditParameters {
     }
 }
 
-/// Returns the list that a parameter belongs to, if its name is valid for a member of that list.
+/// Returns the list that a parameter belongs to, provided it has a well-formed list member name.
 fn list_of(name: &str) -> Option<&str> {
     let (list, member) = name.split_once(".member.")?;
     let field = member.trim_start_matches(|c: char| c.is_ascii_digit());
@@ -141,7 +141,7 @@ fn list_of(name: &str) -> Option<&str> {
     is_member.then_some(list)
 }
 
-/// Returns the number of bytes that a character takes in a JSON string.
+/// Returns a character's length in bytes after JSON escaping.
 fn escaped_length(c: char) -> usize {
     match c {
         '"' | '\\' | '\n' | '\r' | '\t' | '\u{8}' | '\u{c}' => 2,

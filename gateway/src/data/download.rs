@@ -1,4 +1,4 @@
-//! Reads the bytes of an object for a client.
+//! Streams object data to a client.
 //!
 //! The client sees one continuous body. If a replica fails, the block client reads from another
 //! one. If all replicas of a block fail, the gateway asks the OM for the block's current location.
@@ -24,9 +24,9 @@ use super::response_memory::{ResponseMemory, SMALL};
 use crate::context::{CallIds, OpContext, Shared};
 use crate::reply::ReplyBody;
 
-/// Maximum length of a range that is read completely before the response begins. A damaged object
-/// then causes an error response instead of a broken connection, and the head and the body are sent
-/// in one write.
+/// Ranges up to this length are fully buffered before the response begins. A corrupt object then
+/// causes an error response instead of a broken connection, and the head and the body are sent in
+/// one write.
 const MAX_WHOLE: u64 = 128 << 10;
 /// Number of times that the gateway asks the OM for new locations before it gives up. The count
 /// resets whenever the read makes progress.
@@ -44,7 +44,7 @@ pub(crate) struct ObjectSource {
 #[derive(Debug)]
 pub(crate) struct Located {
     pub(crate) object: ObjectId,
-    /// Pieces of the first blocks. The gateway asks the OM for the others when it needs them.
+    /// Pieces of the first blocks. The rest are fetched from the OM on demand.
     pub(crate) pieces: Vec<BlockPiece>,
     /// Key and parameters for decryption. `None` if the object is not encrypted.
     pub(crate) opening: Option<(ContentKey, DecryptionParameters)>,
@@ -99,7 +99,7 @@ pub(crate) async fn read_object(
 pub(crate) fn unreadable(error: &io::Error) -> S3Error {
     warn!(%error, "cannot read an object");
     match error.kind() {
-        // The stored data is damaged, so a retry would fail as well.
+        // The stored data is corrupt, so a retry would fail as well.
         io::ErrorKind::InvalidData => S3ErrorCode::InternalError.into(),
         _ => S3ErrorCode::ServiceUnavailable.into(),
     }
@@ -237,7 +237,7 @@ impl ReadObject {
             warn!(
                 error = %failed,
                 object = %self.object,
-                "cannot read an object, asking the OM for its locations again"
+                "cannot read an object, refreshing its locations from the OM"
             );
             self.locate(true).await?;
         }
@@ -257,9 +257,9 @@ impl ReadObject {
         let mut pieces = Vec::with_capacity(self.pieces.len());
         while let Some(piece) = self.pieces.pop_front() {
             // A piece may begin before the requested bytes and end after them.
-            let skip = expected.checked_sub(piece.object_offset).ok_or_else(|| {
-                io::Error::other("the OM returned pieces with a gap between them")
-            })?;
+            let skip = expected
+                .checked_sub(piece.object_offset)
+                .ok_or_else(|| io::Error::other("the OM returned non-contiguous pieces"))?;
             let left = piece.length.saturating_sub(skip);
             let length = left.min(end.saturating_sub(expected));
             let offset = piece.block_offset + skip;
@@ -278,8 +278,8 @@ impl ReadObject {
         if pieces.is_empty() {
             return Err(io::Error::other("the OM returned no blocks for the object"));
         }
-        // The pieces were trimmed above, whatever the OM returned. More bytes would exceed the
-        // memory that was reserved for this step.
+        // The pieces were trimmed above, regardless of what the OM returned. Reading more would
+        // exceed the memory that was reserved for this step.
         let requested: u64 = pieces.iter().map(|piece| piece.length).sum();
         assert!(requested <= end - self.position, "a read must end within its step");
         self.current =

@@ -1,4 +1,4 @@
-//! Memory accounting for responses that are being sent.
+//! Memory accounting for in-flight responses.
 //!
 //! The bytes of a response stay in memory until the client has received them, which can take a long
 //! time. A response that is larger than the buffers of its connection therefore reserves memory
@@ -15,13 +15,12 @@ use crate::context::OpContext;
 use crate::memory::MemoryReservation;
 use crate::reply::{Reply, ReplyBody};
 
-/// Maximum size of a response that needs no memory reservation, because it fits into the
-/// connection's buffers.
+/// Responses up to this size fit in the connection's buffers and need no memory reservation.
 pub(super) const SMALL: u64 = 16 << 10;
 /// Number of bytes to add to each reservation. Chunks are always read whole, so the gateway reads
 /// more than it sends if a response begins or ends within a chunk.
 const OVERHEAD: usize = 64 << 10;
-/// Number of bytes to read at a time while memory is short.
+/// Read size under memory pressure.
 const STEP: u64 = 128 << 10;
 /// Memory for a response with read-ahead: a datanode reads one piece of 1 MiB while the previous
 /// one is being sent.
@@ -111,7 +110,7 @@ impl PageMemory {
 }
 
 impl OpContext {
-    /// Waits for the memory for a response, but no longer than the idle timeout.
+    /// Reserves memory for a response, waiting at most the idle timeout.
     async fn reserve_for_response(&self, bytes: usize) -> Result<MemoryReservation, S3Error> {
         let memory_user = self.memory_user();
         let reservation =

@@ -1,4 +1,4 @@
-//! Writes the bytes of an object into blocks.
+//! Writes object data into blocks.
 //!
 //! If a block write fails and the data is still in memory, the gateway writes it to another block.
 //! Otherwise, the gateway returns an error that asks the client to retry. If the client disconnects
@@ -26,7 +26,7 @@ use crate::memory::{MAX_PIECE, MemoryReservation};
 use crate::rejections::{call_failed, no_blocks, quota_exceeded, storage_full};
 use crate::request_body::RequestBody;
 
-/// Number of blocks of one object that may fail before the client is told to retry.
+/// Number of block failures tolerated per object before the client is asked to retry.
 const REPLACEMENTS: u32 = 5;
 /// Pieces smaller than this are coalesced into one buffer. Otherwise, each piece would pin its
 /// whole read buffer in memory, and a client that sends single bytes would use thousands of times
@@ -55,8 +55,7 @@ pub(crate) struct BlockSink {
     replacements: u32,
     /// If this is set, the sink does not abandon the write session when it is dropped.
     is_session_taken: bool,
-    /// Key and number of bytes so far, for the quota checks. `None` if the size was known from the
-    /// start.
+    /// Key and running byte count, for quota checks. `None` if the size was known up front.
     reached: Option<(ObjectKey, u64)>,
 }
 
@@ -103,7 +102,7 @@ impl BlockSink {
         self.reached = Some((key, written));
     }
 
-    /// Encrypts the object. Must be called before the first write.
+    /// Enables encryption. Must be called before the first write.
     pub(crate) fn seal_with(&mut self, sealer: StreamEncryptor) {
         // Callers do this when they create the sink. Earlier bytes would be stored unencrypted.
         assert!(
@@ -154,8 +153,8 @@ impl BlockSink {
             let piece = match self.reservation.try_hold(data.split_to(data.len().min(MAX_PIECE))) {
                 Ok(piece) => piece,
                 Err(piece) => {
-                    // First free the data that is kept for retries. From here on, the request fails
-                    // if the block fails.
+                    // Release the retry buffers first. From here on, a block failure fails the
+                    // request.
                     self.writer.iter_mut().for_each(BlockWriter::forget_replay);
                     let held = tokio::time::timeout(
                         self.shared.config.idle_timeout,
@@ -235,7 +234,7 @@ impl BlockSink {
         }
     }
 
-    /// Puts the bytes of the failed block back at the front of the queue.
+    /// Requeues the failed block's data at the front of the queue.
     fn replace(&mut self, failed: BlockFailed, queue: &mut VecDeque<Bytes>) -> Result<(), S3Error> {
         warn!(pipeline = %failed.pipeline, cause = %failed.cause, "cannot write a block");
         metrics::counter!("gateway_block_failures_total").increment(1);

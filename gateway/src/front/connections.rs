@@ -38,21 +38,21 @@ pub(crate) const MAX_HEADERS: usize = 256;
 /// Size of a connection's read buffer and of its write buffer. hyper's default is three times as
 /// large, which is too much with thousands of connections.
 const BUFFER_BYTES: usize = 128 << 10;
-/// Maximum number of requests with a large head, across all connections. Each holds about 200 KiB
-/// until it ends.
+/// Maximum number of in-flight requests with a large head, across all connections. Each holds about
+/// 200 KiB until it ends.
 const MAX_LARGE_HEADS: usize = 128;
-/// Pause after a failed accept. If the process has run out of file descriptors, retrying at once
+/// Backoff after a failed accept. If the process has run out of file descriptors, retrying at once
 /// would be a busy loop.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Minimum interval between warnings about refused connections. Operators need to know that an
 /// address has reached its limit, but not about every refused connection.
 const WARN_EVERY: Duration = Duration::from_secs(60);
 
-/// Limits for the connections of a listener.
+/// A listener's connection limits.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
     pub connections: usize,
-    /// Maximum number of connections from one address. Trusted proxies may have more.
+    /// Maximum number of connections per address. Trusted proxies are exempt.
     pub connections_per_address: usize,
     /// Time limit for receiving a complete request head. For the first request, it starts when the
     /// connection opens; for later ones, with the first byte of the head.
@@ -75,7 +75,7 @@ pub struct Refusal<'a> {
     pub is_whole: bool,
 }
 
-/// Handles the requests of a listener.
+/// Request handler for a listener.
 pub trait RequestHandler: Send + Sync + 'static {
     /// Returns the name of the metric that counts open connections, `NAME_connections`.
     fn gauge(&self) -> &'static str;
@@ -96,9 +96,9 @@ pub trait RequestHandler: Send + Sync + 'static {
     }
 }
 
-/// Accepts connections until shutdown starts. Then idle connections are closed at once, and the
-/// others after their response. Returns when all are closed or the drain timeout expires. With
-/// `tls`, only TLS connections are served.
+/// Accepts connections until shutdown starts. Then idle connections are closed immediately, and
+/// busy ones after their current response. Returns when all are closed or the drain timeout
+/// expires. With `tls`, only TLS connections are served.
 ///
 /// The handler is a trait object, so that the HTTP stack is compiled only in this package.
 pub async fn serve(
@@ -215,7 +215,7 @@ struct Connection {
     heads: HeadLimits,
     idle_timeout: Duration,
     handler: Arc<dyn RequestHandler>,
-    /// Number of requests in progress on all connections.
+    /// Number of in-flight requests across all connections.
     requests: Arc<AtomicUsize>,
     shutdown: Shutdown,
     remote: SocketAddr,
@@ -318,7 +318,7 @@ fn note_end(ended: hyper::Result<()>, remote: SocketAddr) {
     }
 }
 
-/// Guard that counts a connection as open in the metrics until the guard is dropped.
+/// Guard that counts a connection in the open-connections gauge until dropped.
 struct Open(metrics::Gauge);
 
 impl Open {
@@ -335,7 +335,7 @@ impl Drop for Open {
     }
 }
 
-/// Guard that counts a request as in progress until the guard is dropped.
+/// Guard that counts a request as in flight until dropped.
 struct Counted(Arc<AtomicUsize>);
 
 impl Counted {

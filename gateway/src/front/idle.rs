@@ -52,7 +52,7 @@ pub(super) struct HeadLimits {
     pub(super) large: Arc<Semaphore>,
 }
 
-/// Size above which a head is large. S3 clients send heads of a few KiB.
+/// Size above which a head counts as large. S3 clients send heads of a few KiB.
 const LARGE_HEAD: usize = 8 << 10;
 
 #[derive(Debug)]
@@ -80,7 +80,8 @@ impl IdleIo {
         }
     }
 
-    /// Fails if a head takes too long to arrive, or if too many large heads are incomplete.
+    /// Fails if a head takes too long to arrive, or if too many large heads are being received at
+    /// once.
     fn watch_head(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let Some(length) = self.traffic.awaited_head() else {
             (self.head_ends, self.large_head) = (None, None);
@@ -89,7 +90,7 @@ impl IdleIo {
         if length > LARGE_HEAD && self.large_head.is_none() {
             let permit = Arc::clone(&self.heads.large).try_acquire_owned();
             self.large_head =
-                Some(permit.map_err(|_| io::Error::other("too many large heads are incomplete"))?);
+                Some(permit.map_err(|_| io::Error::other("too many large request heads pending"))?);
         }
         let timeout = self.heads.timeout;
         let ends = self.head_ends.get_or_insert_with(|| Box::pin(tokio::time::sleep(timeout)));

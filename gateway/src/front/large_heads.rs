@@ -1,5 +1,5 @@
-//! Limits how many requests with a very large head may be in progress at the same time. S3 clients
-//! never send heads of this size.
+//! Limits the number of concurrent requests with very large heads. S3 clients never send heads of
+//! this size.
 //!
 //! While such a request is in progress, its head occupies several times its size in memory.
 //! Afterwards, the connection would keep its large buffers, so it is closed after the response.

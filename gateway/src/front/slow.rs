@@ -19,10 +19,10 @@ use crate::data::{FIRST_RATE, MAX_RATE, Pace};
 
 /// Interval at which slow clients are disconnected while a connection is waiting.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// Each round disconnects up to 1/50 of the clients. The limit is never less than one.
+/// Each round disconnects up to 1/50 of the clients, with a floor of one.
 const PART_ENDED: usize = 50;
 
-/// Clients of a listener, one for each connection.
+/// A listener's clients, one per connection.
 #[derive(Debug, Default)]
 pub(super) struct Clients(Mutex<State>);
 
@@ -76,7 +76,7 @@ impl Clients {
     }
 }
 
-/// Client of an open connection. Dropping it removes it from [`Clients`].
+/// Registration of an open connection's client. Removed from [`Clients`] on drop.
 #[derive(Debug)]
 pub(super) struct Client {
     clients: Arc<Clients>,

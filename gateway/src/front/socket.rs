@@ -43,13 +43,13 @@ pub(super) enum Socket {
 }
 
 impl Socket {
-    /// Creates a connection without TLS. `watch` limits how slowly the client may receive its
+    /// Creates a plaintext connection. `watch` limits how slowly the client may receive its
     /// response.
     pub(super) fn plain(stream: TcpStream, watch: Watch) -> Self {
         Self::Plain(Watched::new(stream, watch))
     }
 
-    /// Creates a connection with TLS. Fails if the handshake takes longer than `within`.
+    /// Creates a TLS connection. Fails if the handshake takes longer than `within`.
     pub(super) async fn secured(
         stream: TcpStream,
         tls: &TlsAcceptor,
@@ -61,7 +61,7 @@ impl Socket {
             .unwrap_or(Err(HandshakeError::TooSlow))
     }
 
-    /// Returns whether TLS still holds written bytes that have not been sent yet.
+    /// Returns whether the TLS layer has buffered data that has not been flushed yet.
     pub(super) fn holds_unsent(&self) -> bool {
         match self {
             Self::Plain(_) => false,

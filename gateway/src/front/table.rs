@@ -27,8 +27,7 @@ pub(crate) struct ConnectionTable {
 struct State {
     open: usize,
     sources: BTreeMap<Source, Connections>,
-    /// Sources with idle connections, ordered by rank. The last source is the first to lose a
-    /// connection.
+    /// Sources with idle connections, ordered by rank. Eviction starts with the last source.
     idle: BTreeSet<(Rank, Source)>,
     /// Sequence number most recently given to an idle connection. The numbers order idle
     /// connections by age.
@@ -41,7 +40,7 @@ struct Connections {
     idle: BTreeMap<u64, Arc<Notify>>,
 }
 
-/// Order in which sources lose idle connections, highest rank first. Trusted proxies rank lowest,
+/// A source's eviction priority: the highest rank is evicted first. Trusted proxies rank lowest,
 /// because their connections serve many clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Rank {
@@ -67,8 +66,7 @@ impl Source {
     }
 }
 
-/// The address has reached its connection limit, and each of its connections has a request in
-/// progress.
+/// The address is at its connection limit, and all of its connections are busy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct AddressIsFull;
 
@@ -82,8 +80,8 @@ impl ConnectionTable {
         self.wait_for(|| (self.state.lock().open == 0).then_some(())).await;
     }
 
-    /// Reserves a slot for a new connection, which is idle until its first request. While every
-    /// connection has a request in progress, this waits until one of them ends.
+    /// Reserves a slot for a new connection, which is idle until its first request. If the table is
+    /// full and every connection is busy, waits for a request to finish.
     pub(crate) async fn admit(
         self: &Arc<Self>,
         source: Source,
@@ -192,19 +190,19 @@ impl State {
     }
 }
 
-/// Slot of one connection in the table. Dropping it frees the slot.
+/// A connection's slot in the table, freed on drop.
 #[derive(Debug)]
 pub(crate) struct ConnectionSlot {
     table: Arc<ConnectionTable>,
     source: Source,
     close: Arc<Notify>,
-    /// Sequence number that the connection was given when it became idle. `None` while a request is
-    /// in progress.
+    /// Sequence number assigned when the connection went idle. `None` while a request is in
+    /// progress.
     idle: Mutex<Option<u64>>,
 }
 
 impl ConnectionSlot {
-    /// Waits until the connection must close to make room for another.
+    /// Resolves when the connection is evicted to make room for another.
     pub(crate) async fn must_close(&self) {
         self.close.notified().await;
     }

@@ -17,8 +17,8 @@ use parking_lot::Mutex;
 /// report with an S3 error.
 pub(crate) const MAX_HEAD_BYTES: usize = 64 << 10;
 
-/// Maximum size of a buffer that is kept for the next head. It is small because most connections
-/// are idle most of the time.
+/// Maximum buffer size retained for the next head. It is small because most connections are idle
+/// most of the time.
 const KEPT_HEAD: usize = 8 << 10;
 
 #[derive(Debug, Default)]

@@ -1,7 +1,7 @@
 //! Connection that detects stalled and slow receivers.
 //!
 //! This layer sits below TLS, because TLS buffers 64 KiB before a write blocks. At this level,
-//! every blocked write is visible immediately, even that of a TLS alert.
+//! every blocked write is visible immediately, even for a TLS alert.
 
 use std::future::Future;
 use std::io;

@@ -1,5 +1,5 @@
-//! Writes the records of each request once its response has been sent or its client has
-//! disconnected: one line in the audit log, and a record in the access log of its bucket.
+//! Logs each request once its response has been sent or its client has disconnected: one line in
+//! the audit log, and one record in the bucket's access log.
 
 use std::borrow::Cow;
 use std::convert::Infallible;
@@ -86,8 +86,7 @@ fn start_record(exchange: &Exchange, headers: &HeaderMap) -> AuditRecord {
 /// because the request may already have changed something.
 pub(crate) struct RecordResponse(Option<Arc<Exchange>>);
 
-/// Status in the records of a request whose client disconnected before the response. nginx uses the
-/// same number.
+/// Status logged when the client disconnects before the response. nginx uses the same code.
 const CLIENT_DISCONNECTED: u16 = 499;
 
 impl ResponseChange for RecordResponse {
@@ -106,7 +105,7 @@ impl Drop for RecordResponse {
     }
 }
 
-/// Records of one request.
+/// A request's audit and access log records.
 struct Records {
     audit: AuditRecord,
     /// `None` if the request is not recorded in an access log.
@@ -185,8 +184,8 @@ impl HttpBody for AuditedBody {
 
 impl Drop for AuditedBody {
     fn drop(&mut self) {
-        // hyper drops the body of a response to HEAD without reading it. That does not mean that
-        // the client disconnected.
+        // hyper drops a HEAD response's body without reading it. That does not mean that the client
+        // disconnected.
         let aborted = !self.body.is_end_stream() && self.records.audit.method != "HEAD";
         self.records.write(aborted);
     }

@@ -1,5 +1,4 @@
-//! Authenticates S3 requests, and passes only authenticated requests to the service behind this
-//! layer.
+//! Authenticates S3 requests, and passes only authenticated requests to the inner service.
 //!
 //! IAM calls and website requests bypass this layer: IAM signatures cover the body, and website
 //! requests are unsigned.
@@ -32,7 +31,7 @@ impl<S> Layer<S> for AuthenticationLayer {
     }
 }
 
-/// A request that has a valid signature or is not signed.
+/// A request that is either validly signed or anonymous.
 pub(crate) struct AuthenticatedRequest {
     pub(crate) exchange: Arc<Exchange>,
     /// Head of the request, with its home volume already set.
@@ -95,7 +94,7 @@ async fn authenticate(
         RequestHead::parse(head.method, &head.uri, head.headers, &exchange.shared.addressing)?;
     let authenticated = if head.method == Method::OPTIONS {
         // A preflight is not signed, but it may be for a presigned URL. The access key in that URL
-        // determines the volume of the bucket.
+        // determines the bucket's volume.
         let claimed_key = authenticator.claimed_key(&head);
         let home = authenticator.claimed_home(claimed_key, exchange.ids.next()).await;
         Ok(Authentication { home: home.flatten(), ..Authentication::anonymous_requester() })

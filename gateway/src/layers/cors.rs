@@ -1,6 +1,5 @@
-//! Adds the headers that let a page from another origin read the response, if a rule of the bucket
-//! allows it. Error responses get these headers, too, so that the page can read why its request
-//! failed.
+//! Adds CORS headers to the response if one of the bucket's rules allows the origin. Error
+//! responses get them too, so that the page can see why its request failed.
 
 use std::convert::Infallible;
 use std::task::{Context, Poll};

@@ -1,5 +1,5 @@
-//! Keeps the connection reusable: reads the part of a request's body that the service did not read,
-//! or closes the connection after the response.
+//! Keeps the connection reusable by draining any request body that the service left unread. Failing
+//! that, closes the connection after the response.
 //!
 //! To do this, the layer moves the body from the request to the [`Exchange`].
 
@@ -20,8 +20,8 @@ use crate::exchange::{Endpoint, Exchange};
 /// Maximum number of bytes to read from a rejected body before the response is sent. If more is
 /// left, the connection is closed.
 const MAX_DRAINED: u64 = 64 << 10;
-/// Maximum number of bytes to read from the rejected body of an upload. It is larger because upload
-/// clients send the body before they read the response.
+/// Maximum number of bytes to drain from a rejected upload. It is larger because upload clients
+/// send the body before they read the response.
 const MAX_DRAINED_UPLOAD: u64 = 1 << 20;
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -85,8 +85,7 @@ fn expects_continue(headers: &HeaderMap) -> bool {
         .is_some_and(|value| value.as_bytes().eq_ignore_ascii_case(b"100-continue"))
 }
 
-/// Reads the rest of the body if it is short. Returns whether the connection can be used for
-/// another request.
+/// Drains the rest of the body if it is short. Returns whether the connection can be reused.
 async fn drain(exchange: &Exchange) -> bool {
     let Some(mut body) = exchange.remove_body() else { return false };
     exchange.log().set_received(&body);

@@ -1,4 +1,4 @@
-//! Answers the health checks of load balancers and container platforms, which do not sign their
+//! Answers health checks from load balancers and container orchestrators, which do not sign their
 //! requests.
 //!
 //! The health check paths are also valid object paths, for example the object `live` in the bucket
@@ -81,9 +81,9 @@ where
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum HealthCheck {
-    /// Asks whether the process is running.
+    /// Liveness probe: checks that the process is running.
     Live,
-    /// Asks whether the process can serve requests.
+    /// Readiness probe: checks that the process can serve requests.
     Ready,
 }
 

@@ -1,5 +1,4 @@
-//! Rejects requests whose head is too large, or whose headers are ambiguous about where the body
-//! ends.
+//! Rejects requests with an oversized head or ambiguous body framing.
 
 use std::convert::Infallible;
 use std::future::{Ready, ready};
@@ -15,7 +14,7 @@ use tower::{Layer, Service};
 use crate::exchange::{Endpoint, Exchange};
 use crate::front::AmbiguousFraming;
 
-/// Maximum size of the names and values of all headers. S3 allows 8 KiB. This limit is higher, so
+/// Maximum combined size of all header names and values. S3 allows 8 KiB. This limit is higher, so
 /// that there is room for both user metadata and a long session token.
 pub(crate) const MAX_HEADER_BYTES: usize = 16 << 10;
 

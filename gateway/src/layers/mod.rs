@@ -30,14 +30,13 @@ pub(crate) use limits::{LimitsLayer, MAX_HEADER_BYTES};
 pub(crate) use panics::PanicLayer;
 pub(crate) use request_id::RequestIdLayer;
 
-/// Change that a layer makes to the response of the service below it.
+/// A transformation that a layer applies to the inner service's response.
 trait ResponseChange {
     fn apply(self, response: Response) -> Response;
 }
 
 pin_project! {
-    /// Future of a layer that only changes the response. It avoids the allocation of a boxed
-    /// future.
+    /// Future for layers that only modify the response. Avoids allocating a boxed future.
     pub(crate) struct ChangedResponse<F, C> {
         #[pin]
         inner: F,

@@ -1,4 +1,4 @@
-//! Responds with an internal error if the service that handles a request panics.
+//! Converts a panic in the inner service to an internal error response.
 
 use std::convert::Infallible;
 use std::future::Future;

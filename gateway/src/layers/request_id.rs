@@ -1,4 +1,4 @@
-//! Gives each request an id, which appears in the response, in log lines, and in calls to other
+//! Assigns each request an id, which appears in the response, in log lines, and in calls to other
 //! roles.
 
 use std::convert::Infallible;
@@ -55,7 +55,7 @@ where
     }
 }
 
-/// Adds the ids of the request and of this gateway to the response.
+/// Adds the request ID and host ID to the response.
 pub(crate) struct NameResponse(Arc<Exchange>);
 
 impl ResponseChange for NameResponse {

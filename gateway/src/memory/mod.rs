@@ -25,7 +25,7 @@ pub(crate) use pace::{Pace, TooSlow};
 pub(crate) use shares::MemoryUser;
 use shares::Shares;
 
-/// Memory for the read buffers and the state of a request.
+/// Per-request overhead for read buffers and request state.
 const OVERHEAD: usize = 64 << 10;
 /// Maximum size of a piece of a body. Larger pieces are split, so that a reservation always has
 /// room for one piece.
@@ -33,7 +33,7 @@ pub(crate) const MAX_PIECE: usize = 128 << 10;
 /// Memory that an upload needs to make progress. A new block is buffered until it is too large to
 /// be stored inline in the commit. One more piece may arrive before the buffer is sent.
 const WINDOW: usize = MAX_INLINE_BLOCK + MAX_PIECE;
-/// Minimum size of a pool. Enough for four uploads at the same time.
+/// Minimum pool size. Enough for four concurrent uploads.
 pub(crate) const MIN_MEMORY: usize = 4 * (WINDOW + OVERHEAD);
 
 /// Interval at which slow bodies are aborted while another body is waiting for memory.
@@ -65,8 +65,8 @@ struct Waiter {
     answer: oneshot::Sender<MemoryReservation>,
 }
 
-/// Returns how many bytes to reserve for an upload of this size. An unknown size counts as a large
-/// one.
+/// Returns how many bytes to reserve for an upload of this size. An unknown size is treated as
+/// large.
 pub(crate) fn upload_needs(size: Option<u64>) -> usize {
     let size = size.and_then(|size| usize::try_from(size).ok()).unwrap_or(usize::MAX);
     // Encryption makes a small object slightly longer.
@@ -109,7 +109,7 @@ impl MemoryPool {
         }
     }
 
-    /// Reserves memory if the user can get it without waiting.
+    /// Reserves memory if it is immediately available to the user.
     pub(crate) fn try_reserve(
         self: &Arc<Self>,
         user: &MemoryUser,
@@ -119,7 +119,7 @@ impl MemoryPool {
         self.reserve(user, bytes, pace).now_or_never()
     }
 
-    /// Reserves memory that the user does not strictly need, if plenty is free.
+    /// Reserves optional memory, but only if plenty is free.
     pub(crate) fn try_reserve_spare(
         self: &Arc<Self>,
         user: &MemoryUser,
@@ -245,7 +245,8 @@ struct Usage {
     borrowed: usize,
 }
 
-/// Bytes with reserved memory. They keep the lease alive until their last clone is dropped.
+/// Bytes backed by a memory reservation. They keep the lease alive until their last clone is
+/// dropped.
 struct ReservedBytes {
     data: Bytes,
     _lease: Arc<Lease>,

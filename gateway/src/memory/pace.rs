@@ -65,7 +65,7 @@ impl Stretch {
 }
 
 impl State {
-    /// Adds bytes that the client sent or received, and ends the current wait.
+    /// Records bytes that the client sent or received, and ends the current wait.
     fn add(&mut self, bytes: u64, now: Instant) {
         let waited = self
             .waits_since
@@ -96,7 +96,7 @@ impl Pace {
         self.state.lock().waits_since = Some(now);
     }
 
-    /// Adds bytes that arrived. Fails if the client was too slow over the last minute of waiting.
+    /// Records received bytes. Fails if the client was too slow over the last minute of waiting.
     pub(crate) fn received(&self, bytes: u64, now: Instant) -> Result<(), TooSlow> {
         let mut state = self.state.lock();
         state.add(bytes, now);

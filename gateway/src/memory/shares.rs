@@ -10,7 +10,7 @@ use std::net::IpAddr;
 use gateway_core::proxies::client_network;
 use om_api::UserId;
 
-/// A user of memory: the gateway itself, or an account at an IP address.
+/// A memory consumer: the gateway itself, or an account at an IP address.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum MemoryUser {
     /// The gateway's background work, which is exempt from per-user limits.
@@ -123,8 +123,8 @@ impl Shares {
         }
     }
 
-    /// Returns whether the user may have more memory than it needs to make progress. Half of the
-    /// total is kept free for new users.
+    /// Returns whether the user may borrow memory beyond what it needs to make progress. Half of
+    /// the total is kept free for new users.
     pub(super) fn may_borrow(&self, user: &MemoryUser, bytes: usize) -> bool {
         self.used + bytes <= self.total / 2 && self.allows(user, bytes)
     }

@@ -15,7 +15,7 @@ use crate::context::OpContext;
 use crate::operation::S3Request;
 use crate::rejections::{call_failed, no_such_key};
 
-/// Maximum size of a document. Enough for a hundred grants with names of typical length.
+/// Maximum document size. Enough for a hundred grants with names of typical length.
 const MAX_ACL_BODY: usize = 128 << 10;
 
 pub(super) async fn get(
@@ -63,7 +63,7 @@ fn refused(cx: &OpContext, bucket: &BucketPath, of: &AclTarget, rejected: AclRej
     }
 }
 
-/// New ACL in a request, either from the headers or from the body.
+/// The ACL to set, taken from either the request headers or the body.
 #[derive(Debug)]
 pub(super) struct NewAcl {
     plan: PayloadPlan,

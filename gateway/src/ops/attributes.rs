@@ -55,7 +55,7 @@ pub(super) fn to_metadata(attributes: &ObjectAttributes) -> Metadata {
     metadata
 }
 
-/// Returns the condition in the headers of a write.
+/// Parses the write precondition from the request headers.
 pub(super) fn parse_write_condition(head: &RequestHead) -> Result<WriteCondition, S3Error> {
     conditions::WriteCondition::parse(head).map(write_condition)
 }
@@ -70,7 +70,7 @@ pub(super) fn write_condition(condition: conditions::WriteCondition) -> WriteCon
     }
 }
 
-/// Returns the conditions on the source of a copy. The OM checks them.
+/// Parses the copy source preconditions, which the OM evaluates.
 pub(super) fn parse_source_conditions(
     head: &RequestHead,
 ) -> Result<om_api::ReadConditions, S3Error> {
@@ -139,14 +139,14 @@ pub(super) fn set_checksum(headers: &mut HeaderMap, checksum: &ObjectChecksum, p
     set(headers, "x-amz-checksum-type", checksum_type_name(checksum.kind));
 }
 
-/// Sets the header that says when a lifecycle rule will delete the object.
+/// Sets the header that reports when a lifecycle rule will delete the object.
 pub(super) fn set_expiration(headers: &mut HeaderMap, ends: Option<&LifecycleEnd>) {
     if let Some(end) = ends {
         set(headers, "x-amz-expiration", lifecycle::expiration(end.at, &end.rule));
     }
 }
 
-/// Sets the headers that say when a lifecycle rule will abort the upload.
+/// Sets the headers that report when a lifecycle rule will abort the upload.
 pub(super) fn set_abort(headers: &mut HeaderMap, ends: Option<&LifecycleEnd>) {
     if let Some(end) = ends {
         set(headers, "x-amz-abort-date", format_http_date(end.at));

@@ -1,6 +1,6 @@
 //! `CompleteMultipartUpload`.
 //!
-//! The gateway lists the parts, compares them with those that the client names, and computes the
+//! The gateway lists the parts, compares them with the client's part list, and computes the
 //! object's ETag and checksum from the parts' ETags and checksums. Then the OM creates the object
 //! from the parts in one log entry. If a part has been uploaded again in the meantime, the OM
 //! rejects the request, and the gateway starts over. The ETag and the checksum therefore always
@@ -71,7 +71,7 @@ pub(crate) struct Completed {
     encryption: ResponseEncryption,
 }
 
-/// Parts of the object, and the properties that are computed from them.
+/// The object's parts and the properties derived from them.
 struct Composition {
     parts: Vec<om_api::CompletedPart>,
     etag: ETag,
@@ -101,7 +101,7 @@ impl Operation for CompleteMultipartUpload {
     }
 
     async fn run(self, cx: &mut OpContext) -> Result<Completed, S3Error> {
-        // Do not read the body if the requester may not complete the upload.
+        // Do not read the body if the requester is not authorized to complete the upload.
         list_parts(cx, &self.bucket, &self.key, self.upload, None, 1, Purpose::Write).await?;
         let body = cx.read_document(self.plan.clone(), MAX_COMPLETE_BODY).await?;
         let named = xml::CompleteMultipartUpload::parse(&body)?.parts;
@@ -270,7 +270,7 @@ fn compose(
                 found.iter().map(|part| Some((part.checksum.as_ref()?, part.size))).collect();
             let missing = || {
                 S3Error::invalid_request(
-                    "A part of the upload has no checksum that uses the upload's algorithm.",
+                    "A part is missing a checksum for the upload's checksum algorithm.",
                 )
             };
             let sums = sums.ok_or_else(missing)?;

@@ -69,10 +69,10 @@ impl Operation for CopyObject {
         // the client expects.
         if request.has_header("x-amz-copy-source-range") {
             return Err(S3Error::not_implemented(
-                "The header x-amz-copy-source-range of CopyObject",
+                "The x-amz-copy-source-range header for CopyObject",
             ));
         }
-        // Validate these headers even if the copy takes the attributes of its source.
+        // Validate these headers even if the copy inherits the source's attributes.
         let replacement = parse_attributes(request)?;
         // Keep `STANDARD`, although it is the default. An object may be copied onto itself only if
         // something changes, and naming a storage class counts as a change.
@@ -175,7 +175,7 @@ impl CopyObject {
     }
 
     /// Creates a copy that shares the source's blocks. Returns `None` if the copy needs a different
-    /// encryption or replication, so that its bytes must be written again.
+    /// encryption or replication, in which case the data must be rewritten.
     async fn share(
         &self,
         cx: &OpContext,

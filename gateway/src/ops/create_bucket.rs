@@ -20,7 +20,7 @@ use crate::reply::{self, Reply};
 
 const OWNERSHIP: &str = "x-amz-object-ownership";
 
-/// Header that sets the layout of a bucket. It is an extension to S3.
+/// Header that sets the bucket layout. This is an extension to S3.
 pub(super) const LAYOUT: &str = "x-trioxide-bucket-layout";
 
 const LAYOUTS: [(&str, BucketLayout); 2] =
@@ -48,7 +48,7 @@ pub(crate) struct CreateBucket {
     bucket: BucketPath,
     /// Name of the bucket as the client wrote it.
     address: String,
-    /// Host of the request. `None` if the host names the bucket.
+    /// The request's host. `None` for virtual-hosted-style requests.
     host: Option<String>,
     plan: PayloadPlan,
     object_lock: bool,
@@ -111,8 +111,8 @@ impl Operation for CreateBucket {
                 Err(S3Error::new(S3ErrorCode::BucketAlreadyOwnedByYou)
                     .field("BucketName", self.bucket.name().as_str()))
             }
-            // If the owner creates the bucket again, the request succeeds and nothing changes, as
-            // in S3's region us-east-1.
+            // Re-creating a bucket that the requester already owns is a successful no-op, as in
+            // S3's us-east-1 region.
             Ok(_) | Err(CallError::Rejected(CreateBucketRejected::OwnedByYou(_))) => {
                 cx.shared.owners.forget(&self.bucket);
                 Ok(self.address)

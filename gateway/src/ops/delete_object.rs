@@ -24,7 +24,7 @@ pub(crate) struct DeleteObject {
 }
 
 impl Operation for DeleteObject {
-    /// The deleted key, and the version that the request named.
+    /// The deleted key, and the version specified in the request.
     type Reply = (DeletedKey, Option<VersionId>);
 
     fn parse(request: &S3Request) -> Result<Self, S3Error> {

@@ -155,8 +155,8 @@ fn compare_key(
     }
 }
 
-/// Returns where the bytes of an object are and how to decrypt them. Fails if the client does not
-/// have the right key.
+/// Returns an object's data location and decryption parameters. Fails if the client did not supply
+/// the correct key.
 pub(crate) fn located(
     read: &mut ObjectRead,
     customer: Option<&CustomerKey>,
@@ -181,8 +181,8 @@ pub(crate) struct Sealing {
 }
 
 impl Sealing {
-    /// Combines the OM's reply with the client's own key, if the client uses one. Returns `None` if
-    /// the object is not encrypted.
+    /// Combines the OM's reply with the customer-provided key, if any. Returns `None` if the object
+    /// is not encrypted.
     pub(crate) fn new(
         sealed: Option<EncryptionParameters>,
         customer: Option<&CustomerKey>,
@@ -219,7 +219,7 @@ impl Sealing {
     }
 }
 
-/// Encryption of an object, as shown in a response.
+/// An object's encryption settings, as reported in a response.
 #[derive(Debug, Default)]
 pub(super) struct ResponseEncryption {
     scheme: Option<EncryptionScheme>,

@@ -45,7 +45,7 @@ impl Operation for GetObjectAttributes {
 
     async fn run(self, cx: &mut OpContext) -> Result<AttributesReply, S3Error> {
         let Self { named, wanted, after, limit, customer } = self;
-        // Request one more part than the client wants, to find out whether there are more.
+        // Fetch one extra part to detect whether the list is truncated.
         let parts = if wanted.parts {
             BlockSelection::PartList { after, limit: limit.saturating_add(1) }
         } else {

@@ -1,4 +1,4 @@
-//! `HeadObject`: like GetObject, but without the bytes.
+//! `HeadObject`: like GetObject, but without the body.
 
 use gateway_core::S3Error;
 

@@ -8,7 +8,7 @@ use crate::data::PageMemory;
 use crate::operation::{Operation, S3Request, perform};
 use crate::reply::Reply;
 
-/// Performs a listing once there is memory for its response.
+/// Performs a listing once memory is available for its response.
 pub(super) async fn list<O: Operation>(
     request: &S3Request,
     cx: &mut OpContext,

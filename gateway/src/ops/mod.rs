@@ -1,4 +1,4 @@
-//! The S3 operations, one file for each, and the list of those that are not implemented.
+//! The S3 operations, one per file, and the list of unimplemented operations.
 
 mod abort_multipart_upload;
 mod account_block;

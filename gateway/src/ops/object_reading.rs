@@ -23,7 +23,7 @@ use crate::operation::S3Request;
 use crate::rejections::{call_failed, no_such_key, precondition_failed};
 use crate::reply::{self, Reply, ReplyBody, set};
 
-/// Bytes that a request asks for.
+/// The portion of the object to read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum RequestedBytes {
     Whole,
@@ -51,7 +51,7 @@ pub(crate) struct ObjectReply {
     wanted: RequestedBytes,
     overrides: ResponseOverrides,
     shows_checksum: bool,
-    /// Customer key of the object, if the request has one.
+    /// The customer-provided key, if the request includes one.
     pub(super) customer: Option<CustomerKey>,
 }
 
@@ -86,8 +86,8 @@ impl Reading {
         })
     }
 
-    /// Asks the OM for the object, and checks the conditions and the range. `blocks` says whether
-    /// the OM must also return the location of the bytes.
+    /// Looks up the object in the OM, then evaluates the preconditions and range. `blocks` controls
+    /// whether block locations are fetched too.
     pub(super) async fn look_up(
         self,
         cx: &OpContext,
@@ -213,8 +213,7 @@ impl RequestedBytes {
     }
 }
 
-/// Returns the byte range of a part. An object that was not uploaded in parts has a single part,
-/// number 1.
+/// Returns the byte range of a part. A non-multipart object has a single part, number 1.
 fn part_range(info: &ObjectInfo, part: PartNumber) -> Result<Option<ByteRange>, S3Error> {
     let (offset, size) = match (&info.part, info.part_offset) {
         (Some(found), Some(offset)) => (offset, found.size),
@@ -237,8 +236,8 @@ fn part_number(text: &str) -> Result<PartNumber, S3Error> {
     })
 }
 
-/// Returns the response for an unchanged object. It includes the ETag and the date, so that a cache
-/// can keep using its copy.
+/// Returns the `304 Not Modified` response. It includes the ETag and the date, so that a cache can
+/// keep using its copy.
 fn not_modified(info: &ObjectInfo) -> S3Error {
     let mut error = S3Error::new(S3ErrorCode::NotModified);
     for (name, value) in [

@@ -1,4 +1,4 @@
-//! Pages of keys, for the three operations that list keys.
+//! Pagination shared by the three key listing operations.
 
 use gateway_core::S3Error;
 use gateway_core::listing::{ListScope, PageStart};

@@ -154,7 +154,7 @@ fn refuse_meaning_outside(head: &RequestHead) -> Result<(), S3Error> {
         &["x-amz-content-sha256", "x-amz-date", "x-amz-expected-bucket-owner", "x-amz-user-agent"];
     let mut names = head.headers.keys().map(|name| name.as_str());
     match names.find(|name| name.starts_with("x-amz-") && !HARMLESS.contains(name)) {
-        Some(name) => Err(S3Error::not_implemented(&format!("The header {name} of a form"))),
+        Some(name) => Err(S3Error::not_implemented(&format!("The {name} header in a form upload"))),
         None => Ok(()),
     }
 }

@@ -23,8 +23,7 @@ use crate::rejections::{
 };
 use crate::reply::{self, Reply};
 
-/// Maximum size of an object that is uploaded in one request. Larger objects must be uploaded in
-/// parts.
+/// Maximum object size for a single PUT. Larger objects require a multipart upload.
 pub(super) const MAX_PUT: u64 = 5 << 30;
 
 pub(crate) struct PutObject {
@@ -116,7 +115,7 @@ impl Operation for PutObject {
     }
 }
 
-/// Returns the response for a written object, without the encryption headers.
+/// Returns the response for a successful write, without the encryption headers.
 pub(super) fn render_committed(committed: KeyCommitted) -> Reply {
     let mut reply = reply::empty(StatusCode::OK);
     set_uploaded_version(&mut reply, committed.version);

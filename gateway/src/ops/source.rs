@@ -21,7 +21,7 @@ pub(super) fn parse_source(request: &S3Request) -> Result<CopySource, S3Error> {
     }
 }
 
-/// Looks up the source of a copy. `wanted` says which of its blocks are needed.
+/// Looks up the copy source. `wanted` selects which block locations to fetch.
 pub(super) async fn look_up_source(
     cx: &OpContext,
     source: &CopySource,
@@ -61,7 +61,7 @@ pub(super) struct Moved {
     pub(super) checksum: Option<Checksum>,
 }
 
-/// Reads all requested bytes of the source and writes them.
+/// Copies the requested bytes from the source to the destination.
 pub(super) async fn move_bytes(
     mut from: ReadObject,
     to: &mut BlockSink,

@@ -49,8 +49,8 @@ impl PartTarget {
     }
 }
 
-/// Returns the `uploadId` of a request. If it is not in our format, we never issued it, so there is
-/// no such upload.
+/// Parses the `uploadId` parameter. A malformed ID cannot have been issued by us, so it is reported
+/// as a missing upload.
 pub(super) fn upload_id(request: &S3Request) -> Result<UploadId, S3Error> {
     let text = request.query().get("uploadId").unwrap_or_default();
     UploadId::parse(text).ok_or_else(|| {
@@ -177,8 +177,8 @@ pub(super) async fn upload_properties(
     Ok(properties)
 }
 
-/// Opens a write session for a part. Also returns how to encrypt the part, if the upload is
-/// encrypted.
+/// Opens a write session for a part. Also returns the part's encryption parameters, if the upload
+/// is encrypted.
 pub(super) async fn open(
     cx: &OpContext,
     target: &PartTarget,

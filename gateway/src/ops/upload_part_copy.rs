@@ -141,8 +141,8 @@ impl UploadPartCopy {
         }
     }
 
-    /// Reads the source's bytes and writes them to the part. Adds the checksum and the encryption
-    /// that the upload needs.
+    /// Copies the source's data into the part, checksumming and encrypting it as the upload
+    /// requires.
     async fn copy_bytes(
         self,
         cx: &mut OpContext,

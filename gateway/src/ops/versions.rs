@@ -16,7 +16,7 @@ use crate::operation::S3Request;
 use crate::rejections::{call_failed, no_such_key};
 use crate::reply::{Reply, set};
 
-/// The version that a request names, or the current one.
+/// The version specified in a request, defaulting to the current version.
 #[derive(Debug, Clone)]
 pub(super) struct NamedVersion {
     pub(super) bucket: BucketPath,
@@ -29,7 +29,7 @@ impl NamedVersion {
         Ok(Self { bucket: request.bucket()?, key: request.key()?, version: request.version()? })
     }
 
-    /// Looks up the version. `wanted` says which of its blocks are needed.
+    /// Looks up the version. `wanted` selects which block locations to fetch.
     pub(super) async fn look_up(
         &self,
         cx: &OpContext,
@@ -76,7 +76,7 @@ impl NamedVersion {
         }
     }
 
-    /// Changes the version, and returns its id.
+    /// Updates the version and returns its ID.
     pub(super) async fn update(
         self,
         cx: &OpContext,
@@ -120,8 +120,8 @@ pub(super) fn locked() -> S3Error {
     )
 }
 
-/// Sets the header with the version that an upload wrote, unless it is the `null` version. S3 shows
-/// `null` only in the responses to reads and copies.
+/// Sets the version ID header for an upload, unless it wrote the `null` version. S3 reports `null`
+/// only in responses to reads and copies.
 pub(super) fn set_uploaded_version(reply: &mut Reply, version: Option<VersionId>) {
     set_version(reply, version.filter(|version| !version.is_null()));
 }

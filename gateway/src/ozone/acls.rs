@@ -90,8 +90,7 @@ impl Command<'_> {
     }
 }
 
-/// Returns the name of an object in the form that the OM's calls expect. The name of a prefix ends
-/// in a slash.
+/// Formats an object name for OM calls. Prefix names end in a slash.
 fn name(object: &AclObject) -> Result<String, Refusal> {
     let path = object.path.trim_start_matches('/');
     let is_prefix = object.kind == AclObjectKind::Prefix as i32;
@@ -102,7 +101,7 @@ fn name(object: &AclObject) -> Result<String, Refusal> {
     Ok(name)
 }
 
-/// Returns an entry in the form that the OM's calls expect.
+/// Formats an ACL entry for OM calls.
 pub(super) fn to_text(entry: &AclInfo) -> Result<String, Refusal> {
     let (kind, name) = match AclGrantee::try_from(entry.grantee) {
         Ok(AclGrantee::User) => ("user", entry.name.as_str()),

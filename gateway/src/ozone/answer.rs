@@ -1,4 +1,4 @@
-//! Executes the commands of the OM protocol.
+//! Executes OM protocol commands.
 
 use std::sync::Arc;
 
@@ -147,7 +147,7 @@ fn http_status(status: Status) -> u16 {
     }
 }
 
-/// Names in a request, for the audit log.
+/// Resource names extracted from a request for the audit log.
 #[derive(Debug, Default)]
 struct Names {
     bucket: Option<String>,

@@ -18,7 +18,7 @@ use super::call::{Command, refused};
 use super::refusal::{Refusal, denied, failed};
 use super::volumes::{changed_quota, quota, shown_quota, volume_refused};
 
-/// Maximum number of buckets in a response.
+/// Maximum number of buckets per response.
 const MAX_LISTED: u32 = 1_000;
 /// Storage type `DISK`.
 const DISK: i32 = 1;
@@ -84,8 +84,8 @@ impl Command<'_> {
         Ok(Empty {})
     }
 
-    /// Deletes a newly created bucket whose quota was refused. Returns the error for the command
-    /// that created the bucket.
+    /// Rolls back a newly created bucket whose quota was rejected. Returns the error to report for
+    /// the create command.
     async fn undo_creation(&self, info: &BucketInfo, refusal: Refusal) -> Refusal {
         let name = BucketName { volume: info.volume.clone(), bucket: info.bucket.clone() };
         match self.delete_bucket(&name).await {

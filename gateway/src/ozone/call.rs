@@ -1,4 +1,4 @@
-//! Context of one command: the requester, and access to the OM.
+//! Per-command context: the requester and the OM client.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +23,7 @@ use ozone_core::messages::om::Status;
 pub(super) struct Command<'a> {
     pub(super) front: &'a Arc<FrontEnd>,
     pub(super) caller: &'a Caller,
-    /// Context for functions that S3 operations also use.
+    /// Context for helpers shared with the S3 operations.
     pub(super) cx: OpContext,
 }
 

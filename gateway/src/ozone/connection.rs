@@ -35,10 +35,10 @@ const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(180);
 /// Time limit for sending a response to a client.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
-/// Maximum number of calls in progress on one connection. A Hadoop process uses one connection for
-/// all of its threads.
+/// Maximum number of in-flight calls per connection. A Hadoop process uses one connection for all
+/// of its threads.
 const MAX_CALLS: usize = 64;
-/// Maximum size of a frame that needs no memory reservation.
+/// Frames up to this size need no memory reservation.
 const SMALL_FRAME: usize = 16 << 10;
 /// Maximum number of fields in a request. A commit with 20,000 blocks has about 400,000 fields.
 /// Each field takes about `FIELD_BYTES` in memory.
@@ -78,10 +78,10 @@ pub(super) async fn serve(front: Arc<FrontEnd>, listener: TcpListener, shutdown:
             slot: Arc::new(slot),
             shutdown: shutdown.clone(),
         };
-        // Shutdown waits until calls in progress have completed.
+        // Shutdown waits for in-flight calls to complete.
         drop(shutdown.spawn(async move {
             if let Err(error) = connection.run(stream).await {
-                debug!(%remote, %error, "connection of an Ozone client ended");
+                debug!(%remote, %error, "Ozone client connection closed");
             }
         }));
     }
@@ -160,7 +160,7 @@ impl Connection {
         }
     }
 
-    /// Identifies a client that sends a user name without proof.
+    /// Identifies a client that presents only an unauthenticated user name.
     async fn claimed(&self, read: &mut OwnedReadHalf) -> Result<Caller, Ended> {
         let Frame::Context(context) = first_frame(read).await? else { return Err(Ended::Order) };
         check_protocol(&context)?;

@@ -144,7 +144,7 @@ impl Command<'_> {
         path: &FilePath,
         object: Option<&ObjectInfo>,
     ) -> KeyInfo {
-        // In flat buckets, the names of directories end in a slash, as in Ozone.
+        // In flat buckets, directory names end in a slash, as in Ozone.
         let key = if bucket.has_directories() {
             path.as_str().to_owned()
         } else {
@@ -217,7 +217,7 @@ impl Command<'_> {
         }
     }
 
-    /// Checks that no parent of a path is a file. In buckets with directories, the OM does this
+    /// Checks that no ancestor of a path is a file. In buckets with directories, the OM does this
     /// itself.
     pub(super) async fn check_parents(
         &self,

@@ -28,7 +28,7 @@ pub(super) struct Caller {
     pub(super) access_key: AccessKeyId,
     pub(super) user: DisplayUser,
     pub(super) remote: SocketAddr,
-    /// Address of this gateway that the client connected to.
+    /// The local address that the client connected to.
     pub(super) local: SocketAddr,
 }
 
@@ -103,7 +103,7 @@ impl FrontEnd {
         }
     }
 
-    /// Identifies a client that has no token. Only the configuration can allow this.
+    /// Identifies a client that has no token. This must be explicitly allowed in the configuration.
     pub(super) async fn claimed(&self, user: &str) -> Result<Caller, Refused> {
         let users = &self.config.simple_users;
         let access_key = users
@@ -133,7 +133,7 @@ impl FrontEnd {
         }
     }
 
-    /// Throttles clients that guess passwords, in the same way as clients that guess signatures.
+    /// Throttles password guessing in the same way as signature guessing.
     async fn delay(&self, from: IpAddr, access_key: &str) {
         let error = S3Error::new(S3ErrorCode::SignatureDoesNotMatch)
             .field("AWSAccessKeyId", access_key.to_owned());

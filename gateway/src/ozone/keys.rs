@@ -18,7 +18,7 @@ use super::call::{Bucket, Command, refused};
 use super::files::PathTarget;
 use super::refusal::{Refusal, conflict, failed};
 
-/// Maximum number of keys that one request deletes.
+/// Maximum number of keys per delete request.
 const MAX_DELETES: usize = 100_000;
 /// Maximum number of keys that the OM deletes with one log entry.
 const DELETES_PER_CALL: usize = 1_000;
@@ -89,7 +89,7 @@ impl Command<'_> {
         }
     }
 
-    /// Checks that the parent directory of the new name exists. Other writes create missing
+    /// Checks that the rename target's parent directory exists. Other writes create missing
     /// parents.
     async fn check_parent(&self, bucket: &Bucket, target: &FilePath) -> Result<(), Refusal> {
         let Some(parent) = target.parent() else { return Ok(()) };

@@ -10,7 +10,8 @@
 //! are the exception, because their state exists only on the gateway that opened them. If that
 //! gateway dies, closing the file fails, and no part of the file becomes visible.
 //!
-//! The protocol itself is in the package `ozone-core`. `docs/ozone.md` says what is supported.
+//! The protocol itself is implemented in `ozone-core`. `docs/ozone.md` lists the supported
+//! features.
 
 mod acls;
 mod answer;
@@ -44,13 +45,13 @@ use crate::front::{ConnectionSlot, ConnectionTable, Source};
 use data::BlockTokens;
 use writes::OpenFiles;
 
-/// Pause after a failed accept.
+/// Backoff after a failed accept.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Settings of the Ozone front end.
 #[derive(Debug, Clone)]
 pub struct OzoneConfig {
-    /// Name of the cluster in the clients' settings.
+    /// The cluster's service ID, as configured on clients.
     pub service_id: String,
     /// Host name or address at which clients reach the data port. `None` means the address that
     /// they used for the RPC port.
@@ -73,7 +74,7 @@ pub struct OzoneListeners {
     pub data_tls: Option<Arc<ServerConfig>>,
 }
 
-/// State of the front end that all connections share.
+/// Front end state shared by all connections.
 pub(crate) struct FrontEnd {
     shared: Arc<Shared>,
     config: OzoneConfig,

@@ -1,4 +1,4 @@
-//! Statuses of refused commands.
+//! Error statuses for rejected commands.
 
 use std::fmt::Debug;
 
@@ -59,7 +59,7 @@ impl From<S3Error> for Refusal {
 
 pub(super) fn denied(why: Denied) -> Refusal {
     if must_log_in_again(why) {
-        return Refusal::new(Status::InvalidToken, "the access key of this token has changed");
+        return Refusal::new(Status::InvalidToken, "this token's access key has changed");
     }
     Refusal::new(Status::PermissionDenied, why.to_string())
 }
@@ -82,7 +82,7 @@ pub(super) fn failed<R: Debug + std::fmt::Display>(error: &CallError<R>) -> Refu
             Refusal { can_repeat, ..Refusal::new(Status::ScmInSafeMode, text) }
         }
         CallError::Unknown(why) => {
-            warn!(%why, "a call for an Ozone client failed; it may have had an effect");
+            warn!(%why, "a call for an Ozone client failed; its outcome is unknown");
             Refusal::new(Status::InternalError, "the outcome of the command is unknown")
         }
     }

@@ -1,4 +1,4 @@
-//! The list of services, which every client requests first.
+//! Service discovery, the first request that every client makes.
 
 use std::time::Duration;
 
@@ -14,8 +14,8 @@ use super::call::Command;
 /// OM version to report, which determines the request types that clients use. Version 3 requires
 /// the fewest types, and makes clients reject `hsync` locally.
 const OM_VERSION: i32 = 3;
-/// Maximum time to wait for the list of processes. It is short, because every client waits for it
-/// when it starts.
+/// Timeout for fetching the process list. It is short because every client blocks on this call at
+/// startup.
 const LIST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Port types, as numbered in the protocol.
@@ -49,7 +49,7 @@ impl Command<'_> {
     }
 }
 
-/// Describes a process to clients. Gateways and the members of the OM are all listed as OMs.
+/// Describes a process to clients. Gateways and OM members are all listed as OMs.
 fn to_info(process: &Process) -> ServiceInfo {
     let ports = process.ports.iter().filter_map(|port| {
         let kind = match port.name.as_str() {

@@ -108,8 +108,7 @@ pub(super) fn quota(value: Option<u64>) -> Option<u64> {
     value.filter(|value| value.cast_signed() >= 0)
 }
 
-/// Returns the quota after a request that may change only one of its limits, or `None` if it
-/// changes neither.
+/// Applies a possibly partial quota update. Returns `None` if the request changes neither limit.
 pub(super) fn changed_quota(
     before: Quota,
     bytes: Option<u64>,
@@ -124,7 +123,7 @@ pub(super) fn changed_quota(
     (bytes.is_some() || objects.is_some()).then_some(after)
 }
 
-/// Returns a limit in the form that clients expect: −1 means that there is no limit.
+/// Encodes a quota limit for clients: −1 means unlimited.
 pub(super) fn shown_quota(limit: Option<u64>) -> i64 {
     limit.map_or(NO_QUOTA, |limit| i64::try_from(limit).unwrap_or(i64::MAX))
 }

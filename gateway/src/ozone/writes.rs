@@ -1,4 +1,4 @@
-//! Files that clients are writing.
+//! Files open for writing.
 //!
 //! A client writes *visible blocks*: it requests one, sends chunks for it, and commits them
 //! periodically (PutBlock). After an error, it requests another visible block and sends the
@@ -55,8 +55,8 @@ const IDLE_ENCRYPTED: Duration = Duration::from_secs(3600);
 /// that the file holds.
 const IDLE_SEGMENT: Duration = Duration::from_secs(20);
 const LOOK_EVERY: Duration = Duration::from_secs(10);
-/// Maximum number of idle files that are flushed or abandoned at the same time. It is large enough
-/// that files on a slow datanode rarely delay all others.
+/// Maximum number of idle files that are flushed or abandoned concurrently. It is large enough that
+/// files on a slow datanode rarely hold up the rest.
 const MAX_CLOSING: usize = 32;
 /// Maximum number of open files on one gateway. Each takes a few hundred bytes.
 const MAX_OPEN: usize = 100_000;
@@ -99,11 +99,11 @@ struct FileState {
     /// The visible blocks, each with its committed length and the stored blocks that contain its
     /// bytes.
     blocks: Vec<VisibleBlock>,
-    /// Bytes of the last visible block that have not been committed yet.
+    /// Uncommitted data in the last visible block.
     segment: Option<Segment>,
     /// Whether bytes of an encrypted file were lost. Such a file can never be committed.
     is_lost: bool,
-    /// Message about the quota that a write would have exceeded.
+    /// Error message recorded when a write would have exceeded a quota.
     quota_exceeded: Option<String>,
 }
 
@@ -125,11 +125,11 @@ struct Segment {
 pub(super) enum WriteError {
     #[error("the file is not open on this gateway")]
     NotOpen,
-    #[error("the chunk does not follow the previous ones")]
+    #[error("the chunk is out of sequence")]
     Order,
-    #[error("cannot write the bytes: {0}")]
+    #[error("cannot write the data: {0}")]
     Failed(String),
-    #[error("the bytes of an encrypted file were lost; write the file again")]
+    #[error("encrypted file data was lost; write the file again")]
     Lost,
 }
 
@@ -153,7 +153,7 @@ impl OpenFiles {
         self.open.lock().remove(&session)
     }
 
-    /// Returns the files that have had no request for `IDLE_SEGMENT`.
+    /// Returns the files that have been idle for `IDLE_SEGMENT`.
     fn idle(&self) -> Vec<(u64, Arc<OpenFile>)> {
         let files = self.open.lock();
         files
@@ -163,7 +163,7 @@ impl OpenFiles {
             .collect()
     }
 
-    /// Removes a file if it has had no request for `max_idle`. Returns whether it was removed.
+    /// Removes a file if it has been idle for `max_idle`. Returns whether it was removed.
     fn remove_idle(&self, session: u64) -> bool {
         let mut files = self.open.lock();
         let is_idle = files.get(&session).is_some_and(|file| file.idle_time() >= file.max_idle);
@@ -210,15 +210,15 @@ impl OpenFile {
         self.used.lock().elapsed()
     }
 
-    /// Ends the current block, unless a request is using the file. The stream of an encrypted file
-    /// cannot be resumed, so such a file keeps its memory.
+    /// Closes the current block, unless a request is using the file. The stream of an encrypted
+    /// file cannot be resumed, so such a file keeps its memory.
     async fn release_memory(&self) {
         let Ok(mut state) = self.state.try_lock() else { return };
         if state.sealing.is_none()
             && let Err(error) = state.flush().await
         {
-            // The client learns of the failure from its next request, and sends the bytes again.
-            debug!(%error, "cannot write the last bytes of an idle file");
+            // The client sees the failure on its next request and resends the data.
+            debug!(%error, "cannot flush an idle file");
         }
     }
 
@@ -239,7 +239,7 @@ impl OpenFile {
             let end = state.end(block)?;
             let chunk_end = offset.checked_add(data.len() as u64).ok_or(WriteError::Order)?;
             if chunk_end <= end {
-                // The client has sent this chunk before.
+                // Duplicate chunk.
                 return Ok(());
             }
             if offset == end {
@@ -272,8 +272,7 @@ impl OpenFile {
 }
 
 impl FileState {
-    /// Returns the offset at which the bytes of a visible block end. Only the last block can still
-    /// grow.
+    /// Returns a visible block's end offset. Only the last block can still grow.
     fn end(&self, block: usize) -> Result<u64, WriteError> {
         if self.is_lost {
             return Err(WriteError::Lost);
@@ -330,7 +329,7 @@ impl FileState {
         }
     }
 
-    /// Ends the current stored block, which makes its bytes durable on the datanodes.
+    /// Closes the current stored block, which makes its bytes durable on the datanodes.
     async fn flush(&mut self) -> Result<(), WriteError> {
         let Some(mut segment) = self.segment.take() else { return Ok(()) };
         self.is_lost = self.sealing.is_some();
@@ -431,7 +430,7 @@ impl Command<'_> {
         Ok(FileCreated { info: Some(info), session: Some(session), version: Some(0) })
     }
 
-    /// Opens a key for `ozone sh key put`, which replaces an existing one.
+    /// Opens a key for `ozone sh key put`, which overwrites any existing key.
     pub(super) async fn create_key(&self, args: KeyArgs) -> Result<KeyCreated, Refusal> {
         let bucket = self.bucket(&args.volume, &args.bucket).await?;
         let key = if bucket.has_directories() {
@@ -555,7 +554,7 @@ impl Command<'_> {
         }
         let blocks = state.cut(&lengths).filter(|_| args.size.is_none_or(|said| said == size));
         let blocks = blocks.ok_or_else(|| {
-            Refusal::new(Status::InvalidRequest, "the lengths do not match the written bytes")
+            Refusal::new(Status::InvalidRequest, "block lengths do not match the written data")
         })?;
         let commit = OmCommit {
             by: self.cx.by(),
@@ -571,7 +570,7 @@ impl Command<'_> {
         };
         drop(state);
         let committed = self.cx.om().commit_key(self.cx.call(), commit).await;
-        // After a temporary failure, the client may commit again.
+        // After a transient failure, the client may retry the commit.
         if matches!(committed, Ok(_) | Err(CallError::Rejected(_))) {
             self.front.files.remove(session);
         }

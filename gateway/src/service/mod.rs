@@ -1,4 +1,4 @@
-//! The services behind the layers of the router: S3, IAM and websites.
+//! The router's inner services: S3, IAM and websites.
 
 pub(crate) mod iam;
 mod misaddressed;

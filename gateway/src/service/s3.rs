@@ -1,4 +1,4 @@
-//! The S3 service: finds the operation that a request asks for, and runs it.
+//! The S3 service: resolves each request to an operation and runs it.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -99,7 +99,7 @@ async fn report_charge(cx: &OpContext, request: &S3Request, reply: &mut Reply) {
     }
 }
 
-/// Records what the body of a form says about the request: its bucket, its key and its signer.
+/// Records the bucket, key and signer determined from a form's body.
 fn record_form(exchange: &Exchange, request: &S3Request, cx: &mut OpContext) {
     if let Some(bucket) = cx.bucket.take() {
         let is_known = exchange.log().bucket.as_ref() == Some(&bucket);

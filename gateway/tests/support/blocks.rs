@@ -1,4 +1,4 @@
-//! An in-memory datanode that tests can make fail.
+//! An in-memory datanode with fault injection.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -31,7 +31,7 @@ pub struct Answer {
     pub status: u16,
     pub headers: HeaderMap,
     pub body: Vec<u8>,
-    /// Whether the body ended too early.
+    /// Whether the body was truncated.
     pub broken: bool,
 }
 

@@ -27,7 +27,7 @@ use shown::{at, bucket_info, location, pieces, upload_info};
 
 pub const ACCESS_KEY: &str = "TESTACCESSKEY";
 pub const SECRET_KEY: &str = "secret/of+the=test";
-/// Size of a block. It is small, so that the tests' objects have several blocks.
+/// Block size, kept small so that test objects span several blocks.
 pub const BLOCK: u64 = 300_000;
 const MAX_PUT: u64 = 5 << 30;
 

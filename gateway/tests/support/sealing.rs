@@ -6,7 +6,7 @@ use types::sealed::plain_length;
 use types::{Salt, SealedStream};
 use zeroize::Zeroizing;
 
-/// Salts and lengths of the streams of an encrypted object.
+/// Salt and length of each stream in an encrypted object.
 pub type Streams = Vec<(Salt, u64)>;
 
 pub fn data_key() -> DataKey {

@@ -28,7 +28,7 @@ pub enum AdminAction<'a> {
     ListUsers,
     /// Any other action that only cluster administrators may perform.
     Administer,
-    /// Read the public access block for all buckets of an account.
+    /// Read the account-level public access block.
     GetAccountBlock,
     PutAccountBlock,
     /// Create a bucket in a volume of another account, or for another owner.
@@ -136,8 +136,8 @@ pub fn explain(
     format!("{name}: {why}")
 }
 
-/// Returns how specifically the native ACL of the volume matches the caller, or `None` if the ACL
-/// does not allow the action.
+/// Returns how specifically the volume's native ACL matches the caller, or `None` if the ACL does
+/// not allow the action.
 fn match_volume_acl(
     acl: &NativeAcl,
     identity: &Identity,
@@ -160,7 +160,7 @@ fn match_volume_acl(
     }
 }
 
-/// An action on the native ACL of a volume.
+/// An action on a volume's native ACL.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum VolumeAclAction {
     Get,
@@ -168,7 +168,7 @@ pub enum VolumeAclAction {
 }
 
 impl VolumeAclAction {
-    /// Returns the name of the action in policies.
+    /// Returns the action name used in policies.
     fn name(self) -> &'static str {
         match self {
             Self::Get => "trioxide:GetVolumeAcl",
@@ -193,7 +193,7 @@ impl VolumeAclAction {
     }
 }
 
-/// Authorizes an action on the native ACL of a volume.
+/// Authorizes an action on a volume's native ACL.
 ///
 /// The action is allowed for the volume's owner, for administrators, and for everyone to whom the
 /// ACL grants the right. If the requester is a user or a session, its own policies must usually
@@ -238,8 +238,8 @@ pub fn authorize_volume_acl(
     })
 }
 
-/// Returns whether the type of the requester's credential allows the action. Temporary credentials
-/// cannot manage secrets, unless they belong to a role session. Delegation tokens cannot change the
+/// Returns whether the requester's credential type allows the action. Temporary credentials cannot
+/// manage secrets, unless they belong to a role session. Delegation tokens cannot change the
 /// account's settings or administer the cluster.
 fn credential_allows(member: &Member, action: AdminAction<'_>) -> bool {
     match action {
@@ -390,8 +390,8 @@ fn evaluate_for_owner<T>(
 #[derive(Debug, Clone, Copy)]
 pub enum Sts<'a> {
     Assume(&'a Identity),
-    /// A request from a user of an identity provider. `provider` is the provider's ARN. `claims`
-    /// contains the claims about the user in the provider's token, by condition key.
+    /// A request from a federated user. `provider` is the identity provider's ARN, and `claims`
+    /// holds the token's claims, indexed by condition key.
     WebIdentity {
         provider: &'a str,
         claims: &'a [(String, Vec<String>)],

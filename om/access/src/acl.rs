@@ -1,4 +1,4 @@
-//! ACLs: converts the ACL of a request to its stored form, and evaluates stored ACLs.
+//! ACLs: converts a requested ACL to its stored form, and evaluates stored ACLs.
 
 use om_core::rows::UserId;
 use om_core::{ApplyResult, namespace};
@@ -11,8 +11,8 @@ use super::Denied;
 /// Name of the service that delivers access logs.
 pub(super) const LOG_DELIVERY: &str = "logging.s3.amazonaws.com";
 
-/// Converts the requested ACL of a bucket and looks up its grantees. `None` means the default ACL,
-/// which gives the owner full control.
+/// Converts a requested bucket ACL to its stored form, resolving the grantees. `None` means the
+/// default ACL, which gives the owner full control.
 pub fn bucket_acl(
     tables: &dyn ReadTables,
     request: Option<&AclRequest>,
@@ -21,7 +21,7 @@ pub fn bucket_acl(
     resolve(tables, request, owner, owner)
 }
 
-/// Like [`bucket_acl`], but for an object of `owner` in a bucket of `bucket_owner`.
+/// Like [`bucket_acl`], but for an object owned by `owner` in `bucket_owner`'s bucket.
 pub fn object_acl(
     tables: &dyn ReadTables,
     request: Option<&AclRequest>,
@@ -46,8 +46,7 @@ fn resolve(
                 let grantee = grantee(tables, &request.grantee)?;
                 grants.push(Grant { grantee, permission: request.permission });
             }
-            // S3 lists the grants to groups first. Apart from this, the grants stay in the order of
-            // the request.
+            // S3 lists group grants first. The stable sort otherwise preserves request order.
             grants.sort_by_key(|grant: &Grant| matches!(grant.grantee, Grantee::User(_)));
             Acl { grants }
         }

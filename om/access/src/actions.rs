@@ -5,7 +5,7 @@ use bucket_config::ConfigKind;
 use om_policy::Permission;
 use types::AclPermission;
 
-/// Returns the permission to read a document of this kind.
+/// Returns the permission required to read this kind of configuration.
 pub fn permission_to_get(kind: ConfigKind) -> Permission {
     match kind {
         ConfigKind::Cors => Permission::GetBucketCORS,
@@ -32,7 +32,7 @@ pub fn permission_to_get(kind: ConfigKind) -> Permission {
     }
 }
 
-/// Returns the permission to set a document of this kind.
+/// Returns the permission required to set this kind of configuration.
 pub fn permission_to_put(kind: ConfigKind) -> Permission {
     match kind {
         ConfigKind::Cors => Permission::PutBucketCORS,
@@ -59,8 +59,8 @@ pub fn permission_to_put(kind: ConfigKind) -> Permission {
     }
 }
 
-/// Returns the permission to delete a document of this kind. Most kinds have no separate permission
-/// for this, so the permission to set the document is required.
+/// Returns the permission required to delete this kind of configuration. Most kinds have no delete
+/// permission and use the put permission instead.
 pub fn permission_to_delete(kind: ConfigKind) -> Permission {
     match kind {
         ConfigKind::Website => Permission::DeleteBucketWebsite,

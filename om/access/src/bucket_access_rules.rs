@@ -1,4 +1,4 @@
-//! Rules for access to a bucket. They are loaded once and cached until they change.
+//! A bucket's access rules, loaded once and cached until they change.
 
 use bucket_config::access::ObjectOwnership;
 use bucket_config::service::Payer;
@@ -24,8 +24,8 @@ pub(super) struct ParsedPolicy {
     pub(super) binds_owner: bool,
 }
 
-/// All settings of a bucket that control access to it. A cached value is valid as long as
-/// [`BucketAccessRules::is_of`] accepts the current row of the bucket.
+/// A bucket's access control settings. A cached value is valid as long as
+/// [`BucketAccessRules::is_of`] accepts the bucket's current row.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct BucketAccessRules {
     at: Option<LogIndex>,
@@ -33,7 +33,7 @@ pub struct BucketAccessRules {
     pub(super) block: PublicAccessBlock,
     pub(super) ownership: Option<ObjectOwnership>,
     pub(super) acl: Option<Acl>,
-    /// Native ACLs of Apache Ozone.
+    /// Apache Ozone's native ACLs.
     pub(super) native: Option<NativeAcls>,
     pub(super) requester_pays: bool,
     unreadable: Option<MalformedPolicy>,
@@ -83,8 +83,8 @@ impl BucketAccessRules {
         Ok(rules)
     }
 
-    /// Returns the error if the stored policy of the bucket cannot be parsed. Until the owner
-    /// replaces the policy, nobody has access to the bucket.
+    /// Returns the parse error if the stored bucket policy is malformed. Until the owner replaces
+    /// the policy, nobody has access to the bucket.
     pub fn unreadable(&self) -> Option<&MalformedPolicy> {
         self.unreadable.as_ref()
     }

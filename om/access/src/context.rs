@@ -21,16 +21,16 @@ use super::{BucketAccessRules, Denied, Identity, LogSource, RequestProperties};
 #[derive(Debug, Clone, Copy)]
 pub enum Target<'a> {
     Bucket,
-    /// A key, whether or not an object with this key exists. The rules of the bucket decide whether
-    /// the key may be written or deleted.
+    /// A key, which may or may not exist. The bucket's rules determine whether it can be written or
+    /// deleted.
     Key(&'a ObjectKey),
     /// An object that the request replaces or deletes. Its native ACL may allow this, even if the
     /// bucket does not.
     Replaced(&'a ObjectKey, &'a KeyRow),
-    /// All keys with this prefix. A policy matches if it names the prefix, with or without a
-    /// wildcard after it.
+    /// All keys with this prefix. A policy matches if it specifies the prefix, with or without a
+    /// trailing wildcard.
     KeysUnder(&'a str),
-    /// A directory of a file system bucket with everything in it. The action must be allowed for
+    /// A directory in a file system bucket, including its contents. The action must be allowed for
     /// every key that the directory may contain.
     Directory(&'a ObjectKey),
     /// An existing object. Its owner controls access to it.
@@ -86,8 +86,7 @@ pub struct AuthzContext<'a> {
 }
 
 impl AuthzContext<'_> {
-    /// Returns the public access block of the bucket, combined with the account-level block of its
-    /// owner.
+    /// Returns the bucket's public access block, merged with its owner's account-level block.
     pub fn block(&self) -> PublicAccessBlock {
         self.rules.block.and(self.account_block)
     }
@@ -130,8 +129,7 @@ impl AuthzContext<'_> {
     ) -> Result<(), Denied> {
         let is_allowed = match self.identity {
             Identity::System => true,
-            // Most requests come from the owner of a bucket without a policy, so there is nothing
-            // to evaluate.
+            // Fast path: the requester owns the bucket and there is no policy to evaluate.
             Identity::User(user)
                 if self.rules.policy.is_none()
                     && (user.is_admin || user.id == *self.owner_of(action, target)) =>
@@ -172,8 +170,8 @@ impl AuthzContext<'_> {
             && self.evaluate_log(source, Target::KeysUnder(&source.prefix)) == Some(true)
     }
 
-    /// Checks the key of a log object. If no rule allows or denies this key itself, the rules for
-    /// the log's prefix decide.
+    /// Checks a log object's key. If no rule allows or denies that exact key, falls back to the
+    /// rules for the log prefix.
     fn accepts_log(&self, source: &LogSource, key: &ObjectKey) -> bool {
         self.is_target_of(source)
             && key.as_str().starts_with(&source.prefix)
@@ -214,8 +212,8 @@ impl AuthzContext<'_> {
         (!lets_anybody_in).then_some(true)
     }
 
-    /// Returns whether the action is allowed solely because of an ACL. Access logs contain the
-    /// result, so that owners can find out whether they still need ACLs.
+    /// Returns whether the action is allowed solely because of an ACL. Access logs record this, so
+    /// that owners can find out whether they still need ACLs.
     pub fn needs_acl(&self, action: Permission, target: Target<'_>) -> bool {
         match self.identity {
             Identity::System | Identity::LogDelivery(_) => false,
@@ -230,7 +228,7 @@ impl AuthzContext<'_> {
         }
     }
 
-    /// Returns the name of the requester to show to administrators.
+    /// Returns the requester's name as shown to administrators.
     pub fn caller(&self) -> String {
         self.identity.principal().to_string()
     }
@@ -240,8 +238,8 @@ impl AuthzContext<'_> {
         self.evaluate(action, target, |_, reason| format!("{action}: {reason}"))
     }
 
-    /// Returns `false` if the requester may not delete any object in this bucket. If it returns
-    /// `true`, the caller must still check each key.
+    /// Returns `false` if the requester is not allowed to delete anything in this bucket. If it
+    /// returns `true`, the caller must still check each key.
     pub fn may_delete_some(&self) -> bool {
         let depends_on_key = self.has_policies() || self.has_native_acls();
         depends_on_key || self.allow(Permission::DeleteObject, Target::KeysUnder("")).is_ok()
@@ -256,8 +254,8 @@ impl AuthzContext<'_> {
             })
     }
 
-    /// Returns whether policies apply to the request: a policy of the bucket, or policies that are
-    /// attached to the requester, its session or its account.
+    /// Returns whether any policy applies to the request: a bucket policy, or one attached to the
+    /// requester, its session or its account.
     fn has_policies(&self) -> bool {
         self.rules.policy.is_some() || matches!(self.identity, Identity::Member(_))
     }
@@ -383,8 +381,7 @@ impl AuthzContext<'_> {
         self.evaluate_granted(action, target, None, map)
     }
 
-    /// Like `evaluate`. If `granted` is set, the action is evaluated as if an ACL of the bucket
-    /// allowed it.
+    /// Like `evaluate`. If `granted` is set, the action is evaluated as if a bucket ACL allowed it.
     fn evaluate_granted<T>(
         &self,
         action: Permission,
@@ -428,8 +425,7 @@ impl AuthzContext<'_> {
     }
 
     /// Returns how specifically native ACLs match the caller, or `None` if they do not grant the
-    /// permission. Combines the ACLs of the bucket, of the object, and of the longest matching
-    /// prefix.
+    /// permission. Combines the ACLs on the bucket, the object and the longest matching prefix.
     fn match_native(
         &self,
         action: Permission,
@@ -461,7 +457,7 @@ impl AuthzContext<'_> {
                 (rights, is_along, target.key().map(ObjectKey::as_str), object)
             }
         };
-        // The native ACLs of the bucket do not apply to objects of other accounts.
+        // The bucket's native ACLs do not apply to objects owned by other accounts.
         let is_bucket_s = of_object.is_none_or(|row| self.is_of_bucket(row));
         let native = self.rules.native.as_ref().filter(|_| is_bucket_s);
         let of_bucket = native.filter(|_| of_bucket).map(|native| &native.bucket);
@@ -485,7 +481,7 @@ impl AuthzContext<'_> {
         self.match_native(action, target, &caller).is_some() && self.allow(action, target).is_ok()
     }
 
-    /// Returns whether prefixes and keys of the bucket may have native ACLs.
+    /// Returns whether this bucket's prefixes and keys can have native ACLs.
     pub fn has_native_acls(&self) -> bool {
         self.bucket.native_acls.is_some()
     }
@@ -495,8 +491,7 @@ impl AuthzContext<'_> {
         self.rules.is_owner_enforced() || row.head.owner == self.bucket.owner
     }
 
-    /// Returns the owner and the ACL of a new object. They depend on the request and on the
-    /// settings of the bucket.
+    /// Derives a new object's owner and ACL from the request and the bucket settings.
     pub fn new_object_access(
         &self,
         tables: &dyn ReadTables,
@@ -520,8 +515,8 @@ impl AuthzContext<'_> {
         Ok(NewObjectAccess { owner: owner.clone(), acl })
     }
 
-    /// Converts a requested ACL to its stored form. The ACL is for the bucket, or for an object of
-    /// `owner` in the bucket.
+    /// Converts a requested ACL to its stored form. The ACL is for the bucket, or for an object in
+    /// it that belongs to `owner`.
     pub fn new_acl(
         &self,
         tables: &dyn ReadTables,

@@ -1,4 +1,4 @@
-//! Parsed policies that apply to the root user, an IAM user or a role of an account.
+//! Parsed policies that apply to an account's root user, an IAM user or a role.
 
 use om_core::iam::{self, account_row, managed_text};
 use om_core::rows::{IamId, IdentityPolicies, Tags, UserRow};
@@ -6,7 +6,7 @@ use om_policy::{Policy, PolicyKind, Source};
 use tables::{ReadTables, StorageFault};
 use types::LogIndex;
 
-/// An identity of an account. Users and roles are identified by their names.
+/// An identity within an account. Users and roles are referenced by name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum IdentityRef<'a> {
     Root,

@@ -30,7 +30,7 @@ pub trait PolicySource {
     fn session(&self, access_key: &AccessKeyId, row: &CredentialRow) -> Arc<Vec<Policy>>;
 }
 
-/// Parses the policies of a session.
+/// Parses the session policies.
 pub fn session_policies(row: &CredentialRow) -> Vec<Policy> {
     let parse = |text: &String| {
         Policy::parse(text, PolicyKind::Identity)
@@ -62,15 +62,15 @@ impl PolicySource for NoCache {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Identity {
     Anonymous,
-    /// The root user of an account for which no administrator has set policies.
+    /// The root user of an account with no administrator-imposed policies.
     User(UserRow),
-    /// A requester whose permissions depend on policies: a user of an account, a session, or the
-    /// root user of an account for which an administrator has set policies.
+    /// A requester governed by policies: an IAM user, a session, or the root user of an account
+    /// with administrator-imposed policies.
     Member(Box<Member>),
     /// Trioxide itself.
     System,
-    /// The service that delivers the access logs of these buckets. It may write only to the target
-    /// buckets of these logs, and each target must grant write access to S3's log delivery service.
+    /// The log delivery service, acting for these source buckets. It may write only to their target
+    /// buckets, each of which must grant it write access.
     LogDelivery(Vec<LogSource>),
 }
 
@@ -100,8 +100,8 @@ pub struct Session {
 }
 
 impl Member {
-    /// Returns the user's name without its path, if this is a user. An IAM call that does not name
-    /// a user refers to this one.
+    /// Returns the user's name without its path, if this is a user. IAM calls that omit the user
+    /// name default to it.
     pub fn user_name(&self) -> Option<&str> {
         match &self.caller {
             Caller::User { name, .. } => Some(name.rsplit('/').next().unwrap_or(name)),
@@ -140,7 +140,7 @@ impl Member {
     }
 
     /// Returns the tags that policies see as `aws:PrincipalTag`: the tags of the session and of the
-    /// user or role. If both have a tag, the session's value is used.
+    /// user or role. Session tags take precedence.
     pub fn tags(&self) -> Vec<&(String, String)> {
         let of_session = self.session.iter().flat_map(|session| &session.tags);
         let own = self.policies.tags.iter();
@@ -163,11 +163,11 @@ impl Member {
     }
 }
 
-/// A bucket with an access log, and the target of this log.
+/// A bucket with access logging enabled, and its log target.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogSource {
     pub(super) owner: UserId,
-    /// Account id of the owner, as in ARNs.
+    /// The owner's account id, as it appears in ARNs.
     pub(super) account: String,
     pub(super) arn: String,
     pub(super) target: BucketPath,
@@ -217,8 +217,8 @@ fn account_of(user: &UserRow) -> Account {
 }
 
 impl Identity {
-    /// Returns the id of the account that sends the request. `None` for anonymous requesters and
-    /// for services of Trioxide.
+    /// Returns the requester's account id, or `None` for anonymous requesters and internal
+    /// services.
     pub fn user_id(&self) -> Option<&UserId> {
         self.account().map(|account| &account.id)
     }
@@ -247,7 +247,7 @@ impl Identity {
     }
 
     /// Returns whether the account administers the cluster. Such an account has access to all
-    /// buckets, but the access of its users depends on their policies.
+    /// buckets, but its users are still limited by their policies.
     pub(super) fn is_admin(&self) -> bool {
         self.account().is_some_and(|account| account.is_admin)
     }

@@ -13,9 +13,9 @@
 //!   the owner gave up this right.
 //! - An object belongs to the account that wrote it. The bucket's owner cannot read it, unless the
 //!   bucket's settings allow this.
-//! - If a bucket has no access settings, authorization reads no additional rows for it.
+//! - If a bucket has no access settings, authorization needs no extra row reads.
 //!
-//! All functions here are pure. They read the rows of `om-core` and never change them.
+//! All functions here are pure. They read `om-core` rows but never modify them.
 
 mod account;
 mod acl;

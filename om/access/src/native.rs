@@ -1,5 +1,4 @@
-//! Maps the native ACLs of Apache Ozone to S3 permissions. They can allow access, but never deny
-//! it.
+//! Maps Apache Ozone's native ACLs to S3 permissions. They can allow access, but never deny it.
 //!
 //! Ozone checks rights on every level of the path to a key. Here, a right on the requested resource
 //! is sufficient. S3 has a single permission for creating and for overwriting a key, so
@@ -110,7 +109,7 @@ pub(super) fn required_right(permission: Permission) -> Option<RequiredRight> {
     })
 }
 
-/// Native ACLs of a bucket and of the prefixes in it.
+/// Native ACLs on a bucket and its prefixes.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct NativeAcls {
     pub(super) bucket: NativeAcl,

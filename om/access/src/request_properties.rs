@@ -1,4 +1,4 @@
-//! Properties of a request, and the condition keys that policies use for them.
+//! Request properties and the policy condition keys derived from them.
 
 use std::net::IpAddr;
 
@@ -22,8 +22,8 @@ pub struct RequestProperties<'a> {
     pub auth_type: Option<AuthType>,
     pub signature_version: Option<&'a str>,
     pub signature_age: Option<Millis>,
-    /// Headers that policies can use as condition keys ([`PASSED_HEADERS`]), with names in lower
-    /// case. The fields of an upload form are included as headers.
+    /// Headers that policies can use as condition keys ([`PASSED_HEADERS`]), with lowercase names.
+    /// POST upload form fields are treated as headers.
     pub headers: &'a [(String, String)],
     /// Query parameters that policies may use.
     pub query: &'a [(String, String)],
@@ -33,13 +33,13 @@ pub struct RequestProperties<'a> {
     pub resource_account: Option<String>,
     /// Expected owner of the bucket (`x-amz-expected-bucket-owner`).
     pub expected_owner: Option<&'a str>,
-    /// Whether the requester agrees to pay for the request if the bucket requires it.
+    /// Whether the requester accepts Requester Pays charges.
     pub pays: bool,
-    /// ACL that the request sets on a bucket or object, which may be new.
+    /// ACL that the request sets on a new or existing bucket or object.
     pub acl: Option<&'a AclRequest>,
     /// Native ACL of the volume, if the request targets a volume instead of a bucket.
     pub volume: Option<&'a NativeAcl>,
-    /// Condition keys from the body of the request.
+    /// Condition keys taken from the request body.
     pub more: Vec<(KeyName, ContextValue<'a>)>,
 }
 
@@ -88,7 +88,7 @@ impl RequestProperties<'_> {
         value(self.headers, name)
     }
 
-    /// Returns the prefix of a listing.
+    /// Returns the listing prefix.
     pub(super) fn prefix(&self) -> Option<&str> {
         value(self.query, "prefix")
     }
@@ -215,7 +215,7 @@ fn set_caller<'c>(context: &mut Context<'c>, identity: &'c Identity, caller: &'c
         && let [source] = sources.as_slice()
     {
         context.set(KeyName::SourceArn, source.arn.as_str());
-        // Policies may contain either the account id or the canonical id of the S3 API.
+        // Policies may contain either the account id or the S3 canonical user id.
         context
             .set_many(KeyName::SourceAccount, [source.account.as_str(), source.owner.0.as_str()]);
     }

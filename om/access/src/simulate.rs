@@ -24,7 +24,7 @@ fn action(name: &str) -> Action<'_> {
     permission.map_or(Action::Other(name), |permission| Action::S3(*permission))
 }
 
-/// Work budget for each combination of an action and a resource, in nanoseconds.
+/// Work budget per (action, resource) pair, in nanoseconds.
 const WORK_PER_QUESTION: usize = 50_000;
 
 /// Simulates requests within the account. All resources are treated as if they belonged to the

@@ -14,7 +14,7 @@ use types::{
     Replication, Timestamp, UploadId, VolumeName,
 };
 
-/// Version of the secrets of all access keys.
+/// Secret version shared by all test access keys.
 pub(crate) const SECRET_VERSION: u64 = 7;
 
 #[derive(Debug, Default)]
@@ -136,7 +136,7 @@ impl Namespace {
         namespace::upload(&self.tables, &at).expect("memory does not fail").expect("it exists")
     }
 
-    /// Changes the identities of an account through an IAM call by the account's root user.
+    /// Applies an IAM call as the account's root user.
     pub(crate) fn iam(&mut self, account: &str, action: &str, fields: &[(&str, &str)]) {
         let pairs: Vec<(String, String)> =
             fields.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect();
@@ -147,7 +147,7 @@ impl Namespace {
         self.change_iam(account, change);
     }
 
-    /// Creates an access key for a user of an account.
+    /// Creates an access key for an IAM user.
     pub(crate) fn create_key(&mut self, account: &str, user: &str) -> AccessKeyId {
         let access_key = AccessKeyId(format!("AKIA{}", self.log));
         let pair = SealedAccessKey {

@@ -1,4 +1,4 @@
-//! Management of accounts while the cluster is running, and account-wide settings.
+//! Runtime account management and account-wide settings.
 
 use bucket_config::PublicAccessBlock;
 use minicbor::{Decode, Encode};
@@ -41,7 +41,7 @@ pub struct CreatedAccount {
 pub struct UpdateAccount {
     #[n(0)]
     pub by: Requester,
-    /// Number or id of the account.
+    /// Account number or id.
     #[n(1)]
     pub account: String,
     #[n(2)]
@@ -59,7 +59,7 @@ pub struct UpdateAccount {
 pub struct DeleteAccount {
     #[n(0)]
     pub by: Requester,
-    /// Number or id of the account.
+    /// Account number or id.
     #[n(1)]
     pub account: String,
 }
@@ -87,7 +87,7 @@ pub enum AccountRejected {
     Exists,
 }
 
-/// Names of an account.
+/// The names that identify an account.
 pub(crate) struct AccountNames<'a> {
     pub(crate) user: &'a DisplayUser,
     pub(crate) email: Option<&'a str>,
@@ -140,8 +140,8 @@ fn check_email(email: &str) -> Result<(), EnsureUserRejected> {
 const RESERVED: [&str; 3] = ["anonymous", "system", "log-delivery"];
 
 impl CreateAccount {
-    /// Checks that the names follow the rules for accounts in the configuration, and that the id
-    /// can be used in policies and paths.
+    /// Validates the names as for accounts defined in the configuration, and also checks that the
+    /// id is usable in policies and paths.
     pub fn check(&self) -> Result<(), AccountRejected> {
         let id = &self.user.id.0;
         let is_plain =
@@ -173,7 +173,7 @@ impl UpdateAccount {
 pub struct GetAccountBlock {
     #[n(0)]
     pub by: Requester,
-    /// Number or id of the account.
+    /// Account number or id.
     #[n(1)]
     pub account: String,
 }

@@ -67,8 +67,8 @@ pub struct SetAcl {
     pub of: AclTarget,
     #[n(3)]
     pub acl: AclRequest,
-    /// Owner that the client names in the ACL. An ACL cannot change the owner, so the request is
-    /// denied if this is not the current owner.
+    /// Owner specified in the client's ACL. An ACL cannot transfer ownership, so the request is
+    /// denied unless this matches the current owner.
     #[n(4)]
     pub owner: Option<String>,
 }

@@ -30,10 +30,10 @@ pub struct OmOverview {
     pub open_keys: u64,
     #[n(3)]
     pub background: Vec<BackgroundStatus>,
-    /// The SCM is reachable and allocates blocks.
+    /// Whether the SCM is reachable and can allocate blocks.
     #[n(4)]
     pub can_write: bool,
-    /// Reason why nothing can be written. `None` if writes are possible.
+    /// Reason why writes are unavailable. `None` if the cluster is writable.
     #[n(5)]
     pub cannot_write_because: Option<String>,
     /// Parts of the leader's configuration that could not be applied, with the reasons.
@@ -49,10 +49,10 @@ pub struct OmOverview {
     #[n(8)]
     #[cbor(default)]
     pub failed_reads: u64,
-    /// Object that most recently could not be read.
+    /// Object involved in the most recent failed read.
     #[n(9)]
     pub unreadable: Option<String>,
-    /// The leader's clock jumped, and the leader does not trust it yet.
+    /// A jump in the leader's clock, if the leader does not trust the new time yet.
     #[n(10)]
     pub clock_jump: Option<ClockJump>,
 }

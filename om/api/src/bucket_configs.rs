@@ -52,12 +52,12 @@ pub enum SetBucketConfigRejected {
     #[error("invalid document")]
     Invalid(#[n(0)] Invalid),
     #[n(3)]
-    #[error("the target bucket of the access log does not exist")]
+    #[error("the access log target bucket does not exist")]
     NoSuchLogTarget,
     #[n(4)]
     #[error("the target bucket cannot receive this access log")]
     InvalidLogTarget(#[n(0)] InvalidLogTarget),
-    /// The request disables ACLs, but the bucket has an ACL that gives access to others.
+    /// The request disables ACLs, but the bucket's ACL is not private.
     #[n(5)]
     #[error("the bucket has an ACL that is not private")]
     AclIsNotPrivate,
@@ -65,8 +65,7 @@ pub enum SetBucketConfigRejected {
     #[n(6)]
     #[error("storage class {0} does not exist")]
     NoSuchStorageClass(#[n(0)] String),
-    /// A notification of the bucket refers to a destination that is not in the server's
-    /// configuration.
+    /// A notification target refers to a destination that is not configured on the server.
     #[n(7)]
     #[error("no such destination: {0}")]
     NoSuchDestination(#[n(0)] String),
@@ -132,7 +131,7 @@ pub struct ServingSettings {
     pub id: BucketId,
     #[n(1)]
     pub owner: UserId,
-    /// The requested documents, except those that the bucket does not have.
+    /// The requested documents. Kinds that are not set on the bucket are omitted.
     #[n(2)]
     pub documents: Vec<BucketDocument>,
 }

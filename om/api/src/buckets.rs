@@ -24,7 +24,7 @@ pub struct CreateBucket {
     /// Owner of the bucket. `None` means the requester.
     #[n(4)]
     pub owner: Option<UserId>,
-    /// Enables object lock and, with it, versioning.
+    /// Enables Object Lock, which implies versioning.
     #[n(5)]
     pub object_lock: bool,
     #[n(6)]
@@ -80,11 +80,11 @@ pub enum CreateBucketRejected {
     #[error("the bucket belongs to another account")]
     Exists,
     #[n(3)]
-    #[error("the requester has the maximum number of buckets")]
+    #[error("the requester has reached the maximum number of buckets")]
     TooMany,
     /// The request disables ACLs, but contains an ACL.
     #[n(4)]
-    #[error("the request disables ACLs for the bucket, but contains one")]
+    #[error("the request specifies an ACL but also disables ACLs for the bucket")]
     AclWithoutAcls,
     #[n(5)]
     #[error("no such volume")]
@@ -112,8 +112,8 @@ pub enum DeleteBucketRejected {
     #[n(0)]
     #[error(transparent)]
     Bucket(#[n(0)] BucketRejected),
-    /// Objects or versions remain. Unfinished uploads do not prevent the deletion: they are deleted
-    /// with the bucket.
+    /// The bucket still contains objects or versions. Incomplete uploads do not count: they are
+    /// deleted with the bucket.
     #[n(2)]
     #[error("the bucket is not empty")]
     NotEmpty,
@@ -163,9 +163,9 @@ pub enum SetVersioningRejected {
     Bucket(#[n(0)] BucketRejected),
     /// Versioning cannot be suspended in a bucket with object lock.
     #[n(2)]
-    #[error("the bucket has object lock")]
+    #[error("Object Lock is enabled for this bucket")]
     HasObjectLock,
-    /// The bucket has the file system layout, which has no versions.
+    /// File system buckets do not support versioning.
     #[n(20)]
     #[error("buckets with the file system layout do not support versioning")]
     FileSystem,
@@ -190,7 +190,7 @@ pub enum SetBucketLockRejected {
     #[n(2)]
     #[error("the bucket is not versioned")]
     NotVersioned,
-    /// The bucket has the file system layout, which has no versions.
+    /// File system buckets do not support versioning.
     #[n(20)]
     #[error("buckets with the file system layout do not support versioning")]
     FileSystem,

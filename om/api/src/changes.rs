@@ -30,8 +30,8 @@ pub struct RenameKey {
     /// Conditions on the existing object at the destination key, if there is one.
     #[n(6)]
     pub conditions: ReadConditions,
-    /// Idempotency token that the client chose. Repeating a request with the same token has no
-    /// further effect.
+    /// Client-supplied idempotency token. Repeating a request with the same token has no further
+    /// effect.
     #[n(7)]
     pub token: Option<String>,
 }
@@ -60,7 +60,7 @@ pub enum RenameRejected {
     #[n(7)]
     #[error("the object changed after authorization; retry")]
     Changed,
-    /// The bucket is a file system bucket and cannot use this key.
+    /// The key causes a path conflict in a file system bucket.
     #[n(20)]
     #[error(transparent)]
     Path(#[n(0)] PathConflict),
@@ -114,7 +114,7 @@ pub enum AppendRejected {
     #[n(5)]
     #[error("the blocks belong to another session")]
     ForeignBlock,
-    /// Another request has replaced the object or appended to it in the meantime.
+    /// The object was concurrently replaced or appended to.
     #[n(6)]
     #[error("the object has changed")]
     BaseChanged,
@@ -125,9 +125,9 @@ pub enum AppendRejected {
     #[error("too large")]
     TooLarge,
     #[n(9)]
-    #[error("the written bytes are not encrypted in the same way as the object")]
+    #[error("the appended data does not match the object's encryption")]
     Encrypted,
-    /// The bucket is a file system bucket and cannot store an object under this key.
+    /// The key causes a path conflict in a file system bucket.
     #[n(20)]
     #[error(transparent)]
     Path(#[n(0)] PathConflict),

@@ -56,7 +56,7 @@ pub struct RequestContext {
     /// The request is a browser's form upload.
     #[n(15)]
     pub is_form: bool,
-    /// Request id that the client sees.
+    /// Client-visible request id.
     #[n(16)]
     pub request: Option<RequestId>,
 }

@@ -39,13 +39,13 @@ pub struct CopyKey {
     /// ETag, so that the copy fails if the source has changed since this checksum was computed.
     #[n(10)]
     pub checksum: Option<ObjectChecksum>,
-    /// Lock of the copy. The lock of the source is never inherited.
+    /// Object Lock settings for the copy. Never inherited from the source.
     #[n(11)]
     pub lock: Option<ObjectLock>,
-    /// Tags that replace those of the source. `None` keeps the tags of the source.
+    /// Replacement tags. `None` keeps the source's tags.
     #[n(12)]
     pub tags: Option<Vec<(String, String)>>,
-    /// `None` uses the default of the bucket. A copy never inherits the encryption of its source.
+    /// `None` uses the bucket's default encryption. Never inherited from the source.
     #[n(13)]
     pub encryption: Option<RequestedEncryption>,
     /// Id of the source object, if the source and the copy are encrypted with the same
@@ -94,7 +94,7 @@ pub enum CopyRejected {
     #[n(7)]
     #[error("no such key")]
     NoSuchKey,
-    /// The copy has the same name as its source and changes nothing.
+    /// The request copies an object onto itself without changing anything.
     #[n(8)]
     #[error("the copy would change nothing")]
     OntoItself,
@@ -103,7 +103,7 @@ pub enum CopyRejected {
     #[error("the source is too large for one copy")]
     TooLarge,
     #[n(10)]
-    #[error("the bucket has no object lock")]
+    #[error("Object Lock is not enabled for this bucket")]
     NoObjectLock,
     /// The copy cannot share the stored bytes of its source. The gateway must copy the bytes
     /// itself.
@@ -119,7 +119,7 @@ pub enum CopyRejected {
     #[n(14)]
     #[error("the object changed after authorization; retry")]
     Changed,
-    /// The bucket is a file system bucket and cannot store an object under this key.
+    /// The key causes a path conflict in a file system bucket.
     #[n(20)]
     #[error(transparent)]
     Path(#[n(0)] PathConflict),

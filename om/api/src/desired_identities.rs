@@ -17,12 +17,12 @@ pub struct DesiredUser {
     pub permissions: DesiredPolicies,
     #[n(3)]
     pub boundary: Option<String>,
-    /// Key pair of the user. It replaces the pair from an earlier configuration.
+    /// The user's key pair. Replaces any previously configured pair.
     #[n(4)]
     pub pair: Option<KeyPair>,
 }
 
-/// Creates or updates identities of an account. Identities that the request does not contain stay
+/// Creates or updates an account's identities. Identities not listed in the request are left
 /// unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct EnsureIdentities {
@@ -39,7 +39,8 @@ pub struct EnsureIdentities {
 }
 
 impl EnsureIdentities {
-    /// Keeps only these identities in the request, so that a retry does not repeat the others.
+    /// Narrows the request to the `pending` identities, so that a retry skips those already
+    /// applied.
     pub fn only(mut self, pending: &[PendingIdentity]) -> Self {
         let is_one = |kind: &str, name: &str| {
             pending.iter().any(|pending| pending.what == format!("{kind} {name:?}"))
@@ -57,8 +58,8 @@ pub enum EnsureIdentitiesRejected {
     #[n(0)]
     #[error("no such account")]
     NoSuchAccount,
-    /// The configuration of an identity is invalid. `what` names it, such as `user "carol"`.
-    /// Nothing was changed.
+    /// An identity is misconfigured. `what` identifies it, for example `user "carol"`. Nothing was
+    /// changed.
     #[n(1)]
     #[error("{what}: {}", why.message)]
     Invalid {

@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 use crate::Requester;
 
 /// Plaintext data key of an object. The OM sends it to the gateway that encrypts or decrypts the
-/// object. It is never printed or stored, and is erased from memory when it is dropped.
+/// object. It is never printed or stored, and is zeroized on drop.
 #[derive(Clone, PartialEq, Eq)]
 pub struct DataKey(Zeroizing<[u8; 32]>);
 
@@ -48,7 +48,7 @@ impl<'b, C> Decode<'b, C> for DataKey {
         let bytes: &[u8; 32] = decoder
             .bytes()?
             .try_into()
-            .map_err(|_| minicbor::decode::Error::message("a data key has 32 bytes"))?;
+            .map_err(|_| minicbor::decode::Error::message("a data key must be 32 bytes"))?;
         Ok(Self(Zeroizing::new(*bytes)))
     }
 }
@@ -110,7 +110,7 @@ pub enum EncryptionScheme {
     Customer(#[n(0)] KeyCheck),
 }
 
-/// Parameters for encrypting the bytes of a write.
+/// Encryption parameters for a write.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct EncryptionParameters {
     #[n(0)]
@@ -123,8 +123,8 @@ pub struct EncryptionParameters {
     pub stream: Salt,
 }
 
-/// Parameters for decrypting the bytes of a read. The pieces in the response then contain encrypted
-/// bytes, and their offsets refer to the encrypted object.
+/// Decryption parameters for a read. The pieces in the response then contain encrypted bytes, and
+/// their offsets refer to the encrypted object.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct DecryptionParameters {
     /// `None` if the client supplies the key.
@@ -207,7 +207,7 @@ pub enum KmsKeyChange {
     Disable,
 }
 
-/// A key of the built-in KMS. Its material never leaves the OM.
+/// A key in the built-in KMS. The key material never leaves the OM.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct KmsKeyInfo {
     #[n(0)]
@@ -216,7 +216,7 @@ pub struct KmsKeyInfo {
     pub created: Timestamp,
     #[n(2)]
     pub is_enabled: bool,
-    /// Number of versions of the key material.
+    /// Number of key material versions.
     #[n(3)]
     pub versions: u32,
     #[n(4)]
@@ -240,9 +240,9 @@ pub enum KmsRejected {
     #[n(4)]
     #[error("the key has the maximum number of versions and cannot be rotated")]
     TooManyVersions,
-    /// Another request changed the key at the same time.
+    /// The key was modified concurrently.
     #[n(5)]
-    #[error("another request changed the key at the same time; retry")]
+    #[error("the key was modified concurrently; retry")]
     Conflict,
 }
 

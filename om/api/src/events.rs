@@ -38,7 +38,7 @@ pub struct DestinationState {
     pub waiting: u64,
     #[n(2)]
     pub dead: u64,
-    /// The destination is in the configuration.
+    /// Whether the destination is currently configured.
     #[n(3)]
     pub is_known: bool,
 }

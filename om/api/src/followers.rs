@@ -40,8 +40,8 @@ pub struct ReadSnapshot {
     /// Id from the first page. `None` starts a new snapshot.
     #[n(1)]
     pub snapshot: Option<u64>,
-    /// Number of the page, starting with 0. Pages must be read in order, but the most recent one
-    /// can be requested again.
+    /// Zero-based page number. Pages must be read in order, but the most recent one can be
+    /// requested again.
     #[n(2)]
     pub page: u64,
 }

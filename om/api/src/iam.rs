@@ -27,7 +27,7 @@ pub struct IamCall {
     pub by: Requester,
     #[n(1)]
     pub service: IamService,
-    /// Name of the action in AWS's API, such as `CreateUser`.
+    /// AWS API action name, such as `CreateUser`.
     #[n(2)]
     pub action: String,
     /// Parameters, named as in AWS's query protocol.
@@ -37,7 +37,7 @@ pub struct IamCall {
 
 impl std::fmt::Debug for IamCall {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        // Do not print the parameters: one of them can be the token of an identity provider.
+        // Omit the parameters, which may include an identity provider token.
         write!(f, "IamCall({} by {:?}, {} parameters)", self.action, self.by, self.parameters.len())
     }
 }

@@ -1,4 +1,4 @@
-//! Requesters, and the secrets that they sign with.
+//! Requesters and their signing credentials.
 
 use std::fmt;
 
@@ -41,7 +41,7 @@ pub enum Requester {
         #[n(2)]
         context: Option<Box<RequestContext>>,
     },
-    /// Trioxide itself. It creates the users and buckets that are in the configuration.
+    /// Trioxide itself, for example when provisioning the configured users and buckets.
     #[n(2)]
     System,
     /// A gateway that delivers the access logs of these buckets. It may only write to the target of
@@ -196,7 +196,7 @@ pub struct KeyPair {
 pub struct CreateSecret {
     #[n(0)]
     pub by: Requester,
-    /// `None` means the requester. Only administrators may name another user.
+    /// `None` means the requester. Only administrators may specify another user.
     #[n(1)]
     pub user: Option<UserId>,
     /// Whether to create a second secret if the user already has one. The first one stays valid
@@ -286,8 +286,7 @@ pub struct EnsureUser {
     pub email: Option<String>,
     #[n(2)]
     pub is_admin: bool,
-    /// Key pair that the operator supplies. If the access key exists with another secret, the new
-    /// secret replaces it.
+    /// Operator-supplied key pair. If the access key already exists, its secret is overwritten.
     #[n(3)]
     pub pair: Option<KeyPair>,
     /// Volume of the account's buckets. `None` means `s3v` for a new account, and no change for an
@@ -328,9 +327,8 @@ impl KeyPair {
     }
 }
 
-/// Minimum lengths of the access key and the secret of an imported pair, and minimum number of
-/// different characters in the secret. They make the secret hard to guess. Key pairs in the
-/// configuration may be weaker.
+/// Strength requirements for imported key pairs: minimum access key length, secret length and
+/// number of distinct characters in the secret. Key pairs in the configuration are exempt.
 const MIN_ID: usize = 16;
 const MIN_SECRET: usize = 32;
 const MIN_LETTERS: usize = 10;
@@ -369,7 +367,7 @@ pub enum EnsureUserRejected {
     #[n(2)]
     #[error("not a usable {0}")]
     Invalid(#[n(0)] String),
-    /// The account already has a different volume. The volume of an account can never change.
+    /// The account already belongs to a different volume and cannot be moved.
     #[n(3)]
     #[error("the account's buckets are in the volume {0}, which cannot be changed")]
     VolumeFixed(#[n(0)] VolumeName),

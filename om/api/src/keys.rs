@@ -34,7 +34,7 @@ pub struct OpenKey {
     /// lock.
     #[n(5)]
     pub locks: bool,
-    /// `None` uses the default of the bucket.
+    /// `None` uses the bucket's default encryption.
     #[n(6)]
     pub encryption: Option<RequestedEncryption>,
     /// `None` means STANDARD.
@@ -46,8 +46,8 @@ pub struct OpenKey {
     pub appends_to: Option<ObjectId>,
 }
 
-/// A write in progress. It is opaque to gateways. It ends when it is committed or abandoned, or
-/// when it expires.
+/// Handle for an in-progress write, opaque to gateways. Valid until the write is committed, is
+/// abandoned or expires.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct WriteSession {
     #[n(0)]
@@ -56,7 +56,7 @@ pub struct WriteSession {
     pub bucket: types::BucketId,
     #[n(2)]
     pub opened: Timestamp,
-    /// Replication of the blocks. `None` means the replication of the bucket.
+    /// Block replication. `None` uses the bucket's setting.
     #[n(3)]
     pub replication: Option<Replication>,
 }
@@ -101,7 +101,7 @@ pub enum OpenKeyRejected {
     #[error("no blocks available: {0}")]
     NoBlocks(#[n(0)] String),
     #[n(6)]
-    #[error("the bucket has no object lock")]
+    #[error("Object Lock is not enabled for this bucket")]
     NoObjectLock,
     #[n(7)]
     #[error(transparent)]
@@ -109,14 +109,14 @@ pub enum OpenKeyRejected {
     #[n(8)]
     #[error("no such storage class")]
     InvalidStorageClass,
-    /// The object to append to is no longer the current object of the key.
+    /// The append target is no longer the key's current object.
     #[n(9)]
     #[error("the object has changed")]
     BaseChanged,
     #[n(10)]
     #[error("the storage is full")]
     StorageFull,
-    /// The bucket is a file system bucket and cannot store an object under this key.
+    /// The key causes a path conflict in a file system bucket.
     #[n(20)]
     #[error(transparent)]
     Path(#[n(0)] PathConflict),
@@ -136,8 +136,8 @@ pub struct AllocateBlocks {
     /// Pipelines to avoid, because the gateway could not write to them.
     #[n(3)]
     pub exclude: Vec<PipelineId>,
-    /// Key of the object and its size so far, for checking the quotas. `None` if [`OpenKey::size`]
-    /// was given, because the quotas were checked then.
+    /// Object key and size so far, for quota checks. `None` if [`OpenKey::size`] was given, because
+    /// the quotas were checked then.
     #[n(4)]
     pub reached: Option<(ObjectKey, u64)>,
 }
@@ -234,9 +234,9 @@ pub enum CommitRejected {
     #[error("the blocks belong to another session")]
     ForeignBlock,
     #[n(6)]
-    #[error("the bucket has no object lock")]
+    #[error("Object Lock is not enabled for this bucket")]
     NoObjectLock,
-    /// The bucket is a file system bucket and cannot store an object under this key.
+    /// The key causes a path conflict in a file system bucket.
     #[n(20)]
     #[error(transparent)]
     Path(#[n(0)] PathConflict),
@@ -324,8 +324,8 @@ pub struct LookupKey {
     pub refresh: bool,
     #[n(7)]
     pub purpose: LookupPurpose,
-    /// No replica has returned the data of the pinned object, so the gateway has aborted the
-    /// client's read. The OM counts these failures.
+    /// No replica could serve the pinned object, so the gateway aborted the client's read. The OM
+    /// counts these failures.
     #[n(8)]
     #[cbor(default)]
     pub gave_up: bool,
@@ -341,7 +341,7 @@ pub struct PartInfo {
     pub checksum: Option<Checksum>,
 }
 
-/// Properties of an object.
+/// Object metadata.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct ObjectInfo {
     #[n(0)]
@@ -404,11 +404,11 @@ pub struct BlockPiece {
 pub struct ObjectRead {
     #[n(0)]
     pub info: ObjectInfo,
-    /// Pieces with the requested bytes, in order. A long list is truncated.
+    /// Pieces covering the requested range, in order. May be truncated (see `more`).
     #[n(1)]
     pub pieces: Vec<BlockPiece>,
-    /// There are more pieces. To get them, look up the object again from the end of the last piece,
-    /// with `pinned` set.
+    /// Whether `pieces` was truncated. To fetch the rest, repeat the lookup from the end of the
+    /// last piece, with `pinned` set.
     #[n(2)]
     pub more: bool,
     /// Parts that `BlockSelection::PartList` requested.
@@ -448,9 +448,9 @@ pub enum LookupRejected {
     #[n(6)]
     #[error("the object was replaced")]
     Replaced,
-    /// The request asks for a lock in a bucket without object lock.
+    /// The request sets a lock, but Object Lock is not enabled for the bucket.
     #[n(7)]
-    #[error("the bucket has no object lock")]
+    #[error("Object Lock is not enabled for this bucket")]
     NoObjectLock,
     #[n(8)]
     #[error(transparent)]
@@ -515,7 +515,7 @@ pub enum UpdateVersionRejected {
     #[error("the version is a delete marker")]
     DeleteMarker(#[n(0)] VersionId),
     #[n(5)]
-    #[error("the bucket has no object lock")]
+    #[error("Object Lock is not enabled for this bucket")]
     NoObjectLock,
     /// The request would weaken the existing retention.
     #[n(6)]

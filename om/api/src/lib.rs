@@ -145,8 +145,7 @@ rpc::service! {
         /// Authorizes a read and returns the locations of the bytes.
         24 lookup_key(LookupKey) -> ObjectRead, rejects LookupRejected, from [Gateway];
         25 delete_key(DeleteKey) -> DeletedKey, rejects DeleteKeyRejected, from [Gateway];
-        /// Deletes each key independently, in a single log entry. The results are in the order of
-        /// the request.
+        /// Deletes each key independently, in a single log entry. Results are in request order.
         26 delete_keys(DeleteKeys) -> Vec<Result<DeletedKey, DeleteKeyRejected>>,
             rejects BucketRejected, from [Gateway];
         /// Creates an object that shares the blocks of its source. No bytes are copied.
@@ -177,13 +176,13 @@ rpc::service! {
         46 abort_upload(AbortUpload) -> (), rejects AbortUploadRejected, from [Gateway];
         47 list_uploads(ListUploads) -> UploadPage, rejects BucketRejected, from [Gateway];
 
-        /// Offers the gateway an object whose bytes must be copied to blocks of another storage
-        /// class. The offer is empty if there is no such object.
+        /// Hands the gateway an object to copy to another storage class. The offer is empty if no
+        /// transition is pending.
         50 take_move(()) -> MoveOffer, rejects MoveRejected, from [Gateway];
-        /// Returns the locations of more bytes to copy.
+        /// Returns the block locations for the next range to copy.
         51 locate_move(LocateMove) -> MovePieces, rejects MoveRejected, from [Gateway];
-        /// Replaces the blocks of the object with the copied ones. The change is durable when the
-        /// call returns.
+        /// Switches the object over to the copied blocks. The change is durable when the call
+        /// returns.
         52 finish_move(FinishMove) -> (), rejects MoveRejected, from [Gateway];
 
         /// Creates a secret access key for the requester, or for another user if the requester is
@@ -192,8 +191,8 @@ rpc::service! {
             rejects SecretRejected, from [Gateway, Admin];
         61 revoke_secret(RevokeSecret) -> (), rejects SecretRejected, from [Gateway, Admin];
         62 list_users(ListUsers) -> Vec<UserInfo>, rejects SecretRejected, from [Gateway, Admin];
-        /// Checks that the requester is an administrator of the cluster. The administration
-        /// endpoint of the server calls this before it carries out a request.
+        /// Checks that the requester is a cluster administrator. The server's admin endpoint calls
+        /// this before executing a request.
         64 authorize_admin(Requester) -> (), rejects Denied, from [Gateway, Admin];
         /// Creates an account while the cluster is running.
         76 create_account(CreateAccount) -> CreatedAccount,
@@ -208,12 +207,12 @@ rpc::service! {
         69 ensure_identities(EnsureIdentities) -> u32,
             rejects EnsureIdentitiesRejected, from [Admin];
 
-        /// Returns the public access block for all buckets of an account.
+        /// Returns the account-level public access block.
         67 get_account_block(GetAccountBlock) -> Option<bucket_config::PublicAccessBlock>,
             rejects Denied, from [Gateway];
         68 set_account_block(SetAccountBlock) -> (), rejects Denied, from [Gateway];
 
-        /// Carries out a call to IAM or STS.
+        /// Executes an IAM or STS call.
         65 iam(IamCall) -> types::IamValue, rejects IamRejected, from [Gateway, Admin];
         /// Explains why a request was denied. Only recent denials by the current leader are
         /// available.

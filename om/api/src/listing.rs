@@ -1,4 +1,4 @@
-//! Pages of a bucket's keys or versions.
+//! Paginated listings of a bucket's keys or versions.
 
 use minicbor::{Decode, Encode};
 use om_types::{ListStart, VersionStart};

@@ -1,8 +1,8 @@
 //! Moves objects to blocks of another storage class. The OM decides what to move, and gateways copy
 //! the stored bytes.
 //!
-//! Moves result from lifecycle rules, not from client requests. Gateways do not learn the names of
-//! the objects, and copy encrypted objects without decrypting them.
+//! Moves are triggered by lifecycle rules, not by client requests. Gateways never see object names,
+//! and copy encrypted objects without decrypting them.
 
 use minicbor::{Decode, Encode};
 use types::Millis;
@@ -13,14 +13,14 @@ use crate::{BlockPiece, CommittedBlock, OpenedKey, WriteSession};
 pub struct MoveOffer {
     #[n(0)]
     pub work: Option<MoveWork>,
-    /// Time to wait before asking again, if there is no work.
+    /// Delay before polling again when there is no work.
     #[n(1)]
     pub ask_again: Millis,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct MoveWork {
-    /// Destination of the bytes. To cancel the move, abandon its session.
+    /// The open write to copy the data into. To cancel the move, abandon its session.
     #[n(0)]
     pub to: OpenedKey,
     #[n(1)]
@@ -32,7 +32,7 @@ pub struct MoveWork {
 
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct MovePieces {
-    /// Pieces in order. A long list is truncated.
+    /// Pieces in order. The list may be truncated.
     #[n(0)]
     pub pieces: Vec<BlockPiece>,
 }

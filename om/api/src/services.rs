@@ -1,11 +1,11 @@
-//! The running processes of the cluster.
+//! Discovery of the processes running in the cluster.
 
 use std::fmt;
 
 use minicbor::{Decode, Encode};
 use types::RaftRole;
 
-/// A live process of the cluster. A single server has one entry for each of its roles.
+/// A live process in the cluster. A server has one entry per role.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct ServiceInfo {
     #[n(0)]

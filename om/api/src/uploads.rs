@@ -29,7 +29,7 @@ pub struct CreateUpload {
     pub checksum: Option<(ChecksumAlgorithm, ChecksumType)>,
     #[n(5)]
     pub lock: Option<types::ObjectLock>,
-    /// `None` uses the default of the bucket.
+    /// `None` uses the bucket's default encryption.
     #[n(6)]
     pub encryption: Option<RequestedEncryption>,
     /// `None` means STANDARD.
@@ -55,7 +55,7 @@ pub enum CreateUploadRejected {
     #[error(transparent)]
     Bucket(#[n(0)] BucketRejected),
     #[n(2)]
-    #[error("the bucket has no object lock")]
+    #[error("Object Lock is not enabled for this bucket")]
     NoObjectLock,
     #[n(3)]
     #[error(transparent)]
@@ -63,7 +63,7 @@ pub enum CreateUploadRejected {
     #[n(4)]
     #[error("no such storage class")]
     InvalidStorageClass,
-    /// The bucket is a file system bucket and cannot store an object under this key.
+    /// The key causes a path conflict in a file system bucket.
     #[n(20)]
     #[error(transparent)]
     Path(#[n(0)] PathConflict),
@@ -333,7 +333,7 @@ pub struct CompleteUpload {
     /// Parts in ascending order. All other parts are freed.
     #[n(4)]
     pub parts: Vec<CompletedPart>,
-    /// ETag that the gateway computes from the ETags of the parts.
+    /// Multipart ETag, computed by the gateway from the part ETags.
     #[n(5)]
     pub etag: ETag,
     #[n(6)]
@@ -361,10 +361,9 @@ pub enum CompleteUploadRejected {
     #[n(5)]
     #[error("part {0} is too small")]
     PartTooSmall(#[n(0)] u16),
-    /// The part was written again after it was listed. List the parts and complete the upload
-    /// again.
+    /// The part was re-uploaded after it was listed. List the parts again and retry the completion.
     #[n(6)]
-    #[error("part {0} was written again; list the parts and retry")]
+    #[error("part {0} was re-uploaded; list the parts and retry")]
     PartChanged(#[n(0)] u16),
     #[n(7)]
     #[error("precondition failed")]
@@ -375,7 +374,7 @@ pub enum CompleteUploadRejected {
     #[n(9)]
     #[error("the object is too large")]
     TooLarge,
-    /// The bucket is a file system bucket and cannot store an object under this key.
+    /// The key causes a path conflict in a file system bucket.
     #[n(20)]
     #[error(transparent)]
     Path(#[n(0)] PathConflict),

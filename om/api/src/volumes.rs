@@ -13,7 +13,7 @@ pub struct CreateVolume {
     pub by: Requester,
     #[n(1)]
     pub name: VolumeName,
-    /// `None` means the account of the requester.
+    /// Defaults to the requester's account.
     #[n(2)]
     pub owner: Option<UserId>,
     #[n(3)]
@@ -53,7 +53,7 @@ pub struct GetVolume {
 pub struct ListVolumes {
     #[n(0)]
     pub by: Requester,
-    /// Returns only volumes of this owner.
+    /// Filters the listing by owner.
     #[n(1)]
     pub owner: Option<UserId>,
     #[n(2)]
@@ -144,10 +144,9 @@ pub enum VolumeRejected {
     #[n(4)]
     #[error("no such account")]
     NoSuchUser,
-    /// The byte quotas of the buckets in a volume must not add up to more than the byte quota of
-    /// the volume.
+    /// The sum of the bucket byte quotas would exceed the volume's byte quota.
     #[n(5)]
-    #[error("the quotas of the buckets would exceed the quota of the volume")]
+    #[error("the combined bucket quotas would exceed the volume quota")]
     QuotaTooSmall,
     #[n(6)]
     #[error("no such bucket")]

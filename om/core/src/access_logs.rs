@@ -1,4 +1,4 @@
-//! Queries for buckets with an access log. Gateways use them to find out which requests to log.
+//! Queries for buckets with access logging enabled, which tell gateways which requests to log.
 
 use bucket_config::LoggingConfiguration;
 use tables::{ReadTables, StorageFault, Visit};
@@ -14,7 +14,7 @@ pub struct LoggedBucket {
     pub logging: LoggingConfiguration,
 }
 
-/// Returns the index of the log entry that last changed the access logging of a bucket.
+/// Returns the index of the log entry that last changed any bucket's logging configuration.
 pub fn changed(tables: &dyn ReadTables) -> Result<Option<LogIndex>, StorageFault> {
     rows::get(tables, META, LOGS_CHANGED)
 }
@@ -32,7 +32,8 @@ pub fn log_target_id(
         .transpose()
 }
 
-/// Returns up to `limit` buckets with an access log, sorted by id and starting after `after`.
+/// Returns up to `limit` buckets with access logging enabled, sorted by id and starting after
+/// `after`.
 pub fn logged_buckets(
     tables: &dyn ReadTables,
     after: Option<BucketId>,

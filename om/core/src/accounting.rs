@@ -1,10 +1,10 @@
-//! Counts the bytes and objects of buckets and volumes.
+//! Tracks byte and object usage per bucket and volume.
 //!
 //! Every command runs on [`Accounted`] tables. They compare each changed object or part row with
 //! its previous value, and write the new usage of the bucket and volume in the same log entry. The
 //! usage is therefore exact after every entry, and new commands need no accounting code.
 //!
-//! The tables also record the changes to volumes, buckets and keys, for followers of the namespace
+//! The tables also record changes to volumes, buckets and keys for change feed consumers
 //! ([`changes`](crate::changes)).
 
 use std::cell::RefCell;
@@ -23,8 +23,7 @@ use crate::rows::{
 };
 use crate::tables::{BUCKET_USAGE, BUCKETS, KEYS, META, PARTS, VERSIONS, VOLUME_USAGE, VOLUMES};
 
-/// Tables whose rows count towards the usage of a bucket. The first eight bytes of their keys are
-/// the bucket id.
+/// Tables that count toward bucket usage. Their keys start with the eight-byte bucket id.
 pub(crate) const COUNTED: [Table; 3] = [KEYS, VERSIONS, PARTS];
 
 impl Command {
@@ -70,7 +69,7 @@ fn decode_usage(table: Table, decoder: &mut Decoder<'_>) -> Result<Usage, minicb
     }
     decoder.array()?;
     if table.id == PARTS.id {
-        // The size follows the id of the write.
+        // The size comes after the write id.
         decoder.skip()?;
         return Ok(Usage { bytes: decoder.u64()?, objects: 0 });
     }
@@ -84,8 +83,8 @@ fn decode_usage(table: Table, decoder: &mut Decoder<'_>) -> Result<Usage, minicb
 
 /// Subtracts `before` from a total and adds `after`.
 ///
-/// Copies share their blocks, so clients can store more than 2^64 bytes. The sum of the bytes then
-/// wraps around, and is exact again once enough objects have been deleted.
+/// Copies share their blocks, so clients can store more than 2^64 bytes. The byte total then wraps
+/// around, and is exact again once enough objects have been deleted.
 pub(crate) fn move_usage(total: &mut Usage, before: Usage, after: Usage) {
     // Do not panic on an incorrect total, because every member would crash on the same log entry.
     // Clamp the total to 0 instead; [`invariants`](crate::invariants) reports the mismatch.
@@ -136,7 +135,7 @@ struct Accounted<'t> {
     tables: &'t mut dyn WriteTables,
     known: RefCell<[Option<KnownRow>; COUNTED.len()]>,
     buckets: Vec<BucketChange>,
-    /// `None` if no follower needs the changes.
+    /// `None` if changes are not being recorded.
     changes: Option<&'t mut EntryChanges>,
     /// Keys of the volumes and buckets to record at the end of the command.
     touched: Vec<(Kind, Vec<u8>)>,
@@ -168,7 +167,7 @@ impl<'t> Accounted<'t> {
         }
     }
 
-    /// Remembers the current usage of a row.
+    /// Caches a row's current usage.
     fn know(&self, at: usize, key: &[u8], usage: Option<Usage>) {
         let mut rows = self.known.borrow_mut();
         let known = rows[at].get_or_insert_default();
@@ -187,7 +186,7 @@ impl<'t> Accounted<'t> {
         self.tables.get(table, key)?.map(|value| usage_of_row(table, &value)).transpose()
     }
 
-    /// Updates the usage of a bucket when one of its rows changes.
+    /// Updates a bucket's usage when one of its rows changes.
     fn count(&mut self, at: usize, key: &[u8], value: Option<&[u8]>) -> Result<(), StorageFault> {
         let table = COUNTED[at];
         let before = self.usage_before(at, key)?;
@@ -244,8 +243,8 @@ impl<'t> Accounted<'t> {
         Ok(())
     }
 
-    /// Subtracts the usage of a deleted bucket from the usage of its volume. A background service
-    /// deletes the remaining rows of the bucket later, but they no longer count.
+    /// Subtracts a deleted bucket's usage from its volume's total. The bucket's remaining rows no
+    /// longer count, and a background service purges them later.
     fn bucket_deleted(&mut self, key: &[u8]) -> Result<(), StorageFault> {
         let change = self.change_of(BucketId(be64(BUCKETS, key, 0)?))?;
         let before = std::mem::take(&mut change.before);
@@ -320,7 +319,7 @@ impl<'t> Accounted<'t> {
         }
     }
 
-    /// Writes the usage of the buckets that the command changed.
+    /// Persists the usage of every bucket the command modified.
     fn finish(mut self) -> Result<(), StorageFault> {
         if let Some(fault) = self.fault.take() {
             return Err(fault);

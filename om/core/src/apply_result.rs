@@ -2,7 +2,7 @@
 
 use tables::StorageFault;
 
-/// Reason why a command or query returns no reply.
+/// Error returned by a command or query.
 #[derive(Debug, Clone)]
 pub enum ApplyError<R> {
     /// The request was rejected. All members reject it for the same reason.
@@ -12,7 +12,7 @@ pub enum ApplyError<R> {
 }
 
 impl<R> ApplyError<R> {
-    /// Converts a rejection. A fault stays the same.
+    /// Maps a rejection, leaving a fault untouched.
     pub fn map_rejection<S>(self, convert: impl FnOnce(R) -> S) -> ApplyError<S> {
         match self {
             Self::Rejected(rejected) => ApplyError::Rejected(convert(rejected)),
@@ -24,7 +24,8 @@ impl<R> ApplyError<R> {
 /// Result of a command or query. The `?` operator propagates both rejections and faults.
 pub type ApplyResult<T, R> = Result<T, ApplyError<R>>;
 
-/// A reply or a rejection, on which all members agree. The outer error is a fault of this member.
+/// A reply or a rejection, on which all members agree. The outer error is a fault local to this
+/// member.
 pub type Outcome<T, R> = Result<Result<T, R>, StorageFault>;
 
 /// Separates rejections, on which all members agree, from faults.

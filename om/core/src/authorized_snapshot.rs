@@ -130,7 +130,7 @@ mod tests {
         let mut authorized = vec![AuthorizedSnapshot::Nothing];
         om.write(bucket, "cat", [(1, 10)]);
         authorized.push(AuthorizedSnapshot::from_row(om.current(bucket, "cat").as_ref()));
-        // Another object under the same key.
+        // A different object with the same key.
         om.write(bucket, "cat", [(2, 10)]);
         authorized.push(AuthorizedSnapshot::from_row(om.current(bucket, "cat").as_ref()));
         // This is the same object with different tags.

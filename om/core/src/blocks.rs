@@ -1,4 +1,4 @@
-//! Reference counts of blocks.
+//! Block reference counting.
 //!
 //! Each piece of a key, a version or a part is a reference to its block. The session for which a
 //! block was allocated is also a reference. The first reference needs no row: [`BLOCK_REFS`] counts
@@ -27,7 +27,7 @@ pub(crate) fn add_reference(
     let extra: u32 = rows::get(tables, BLOCK_REFS, &key)?.unwrap_or(0);
     let extra = extra
         .checked_add(1)
-        .ok_or_else(|| StorageFault(format!("the reference count of {block} overflowed")))?;
+        .ok_or_else(|| StorageFault(format!("reference count overflow for {block}")))?;
     rows::put(tables, BLOCK_REFS, &key, &extra);
     Ok(())
 }
@@ -56,8 +56,8 @@ impl FreedBlocks {
             self.blocks.push(block);
             return Ok(());
         };
-        // The first additional reference creates the row, and the last one deletes it. A count of
-        // zero would mean that a reference was dropped twice.
+        // The first additional reference creates the row, and dropping the last one deletes it. A
+        // count of zero would mean that a reference was dropped twice.
         if extra == 0 {
             return Err(rows::malformed(BLOCK_REFS, &format!("{block} has a count of zero")));
         }
@@ -69,7 +69,7 @@ impl FreedBlocks {
         Ok(())
     }
 
-    /// Drops the references of a row that no longer exists. Takes the pieces by value, so that the
+    /// Drops the block references held by a deleted row. Takes the pieces by value, so that the
     /// same row cannot release its blocks twice.
     pub(crate) fn drop_pieces(
         &mut self,
@@ -89,8 +89,8 @@ impl FreedBlocks {
 
     /// Asserts that a commit has either linked or freed each block of its session, exactly once.
     ///
-    /// No request can violate this: a commit that names a block twice, or names a block of another
-    /// session, is rejected before it links anything.
+    /// No request can violate this: a commit that lists a block twice, or lists another session's
+    /// block, is rejected before it links anything.
     pub(crate) fn assert_accounted_for(&self, mut session: Vec<BlockId>, linked: Vec<BlockId>) {
         session.sort_unstable();
         // A retried command may have added a block to the session twice.
@@ -105,7 +105,7 @@ impl FreedBlocks {
         self.blocks.is_empty()
     }
 
-    /// Stores the blocks for reclaim. Each log entry calls this at most once.
+    /// Queues the blocks for reclamation. Each log entry calls this at most once.
     pub(crate) fn write(
         self,
         tables: &mut dyn WriteTables,

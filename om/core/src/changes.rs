@@ -1,4 +1,4 @@
-//! Changes to volumes, buckets and keys, for followers that keep a copy of the namespace.
+//! Change feed of volumes, buckets and keys, for consumers that mirror the namespace.
 //!
 //! The changes are not stored. While a command runs, [`accounting`](crate::accounting) records the
 //! rows that it changes. Each member keeps the latest changes in memory. [`scan`] reads the whole
@@ -16,10 +16,10 @@ use crate::tables::{BUCKETS, KEYS, VOLUMES};
 /// Kind, key and value of a change.
 type EncodedChange<'a> = (u8, &'a [u8], Option<&'a [u8]>);
 
-/// Changes of one log entry, in order.
+/// Changes made by a single log entry, in order.
 ///
-/// Changes are decoded lazily, because followers read only some of them. Each change consists of
-/// the row's key and, unless the row was deleted, the part of its value that followers see.
+/// Changes are decoded lazily, because consumers read only some of them. Each change consists of
+/// the row's key and, unless the row was deleted, the part of its value that consumers see.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct EntryChanges {
     bytes: Vec<u8>,
@@ -40,7 +40,7 @@ pub(crate) enum Kind {
 /// Value length that marks a deleted row.
 const DELETED: u32 = u32::MAX;
 
-/// Size of the header of each change: its kind and two lengths.
+/// Size of the per-change header: the kind and two lengths.
 const HEADER: usize = 9;
 
 impl EntryChanges {
@@ -73,7 +73,7 @@ impl EntryChanges {
         let length = |bytes: &[u8]| {
             // The length `DELETED` marks a deletion. No row is that long, because a row must fit
             // into a log entry.
-            assert!(bytes.len() < DELETED as usize, "a row has {} bytes", bytes.len());
+            assert!(bytes.len() < DELETED as usize, "row too large: {} bytes", bytes.len());
             bytes.len() as u32
         };
         self.bytes.reserve_exact(HEADER + key.len() + value.map_or(0, <[u8]>::len));
@@ -98,7 +98,7 @@ impl EntryChanges {
         Some((header[0], key, value))
     }
 
-    /// Decodes the changes into the form that followers receive.
+    /// Decodes the changes into the form sent to consumers.
     pub fn decode(&self) -> Result<Vec<NamespaceChange>, StorageFault> {
         let (mut found, mut start) = (Vec::new(), 0);
         while let Some((kind, key, value)) = self.at(start) {
@@ -114,14 +114,14 @@ impl EntryChanges {
                     NamespaceChange::Put(NamespaceItem::Key(key_item(key, head)?))
                 }
                 (_, Some(item)) => NamespaceChange::Put(tables::decode(item, "change")?),
-                (kind, None) => return Err(StorageFault(format!("unknown kind of change {kind}"))),
+                (kind, None) => return Err(StorageFault(format!("unknown change kind {kind}"))),
             });
         }
         Ok(found)
     }
 }
 
-/// Returns the part of a key's row that followers see.
+/// Returns the part of a key row that the change feed exposes.
 pub(crate) fn head_of(value: &[u8]) -> Result<&[u8], StorageFault> {
     let mut decoder = Decoder::new(value);
     let mut head = || {
@@ -161,7 +161,7 @@ fn key_item(key: &[u8], head: KeyHead) -> Result<KeyItem, StorageFault> {
     })
 }
 
-/// Returns a volume. `None` if it does not exist.
+/// Returns a volume, or `None` if it does not exist.
 pub(crate) fn volume_item(
     tables: &dyn ReadTables,
     key: &[u8],
@@ -176,7 +176,7 @@ pub(crate) fn volume_item(
     Ok(Some(VolumeItem { name, owner, created, quota }))
 }
 
-/// Returns a bucket. `None` if it does not exist.
+/// Returns a bucket, or `None` if it does not exist.
 pub(crate) fn bucket_item(
     tables: &dyn ReadTables,
     id: BucketId,
@@ -231,7 +231,7 @@ mod tests {
     use crate::testing::{Namespace, etag};
     use crate::{DeleteBucket, SetBucketQuota, SetVolume};
 
-    /// Returns the changes of the last command as text.
+    /// Formats the changes made by the last command.
     fn changes(om: &Namespace) -> Vec<String> {
         let changes = om.changes.decode().expect("it was recorded");
         let shown = changes.iter().map(|change| match change {

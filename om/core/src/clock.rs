@@ -32,14 +32,14 @@ const ANCHOR_FOR: Millis = Millis(10_000);
 /// if it differs from the recorded time by no more than this.
 const RECORDED_AGO: Millis = Millis(3_000);
 
-/// Both clocks of a machine, read at the same moment.
+/// A simultaneous reading of the wall clock and the monotonic clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Reading {
     pub wall: Timestamp,
     pub steady: SteadyTime,
 }
 
-/// Range that contains the current time.
+/// Lower and upper bounds on the current time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TimeRange {
     pub earliest: Timestamp,
@@ -78,7 +78,7 @@ struct Jump {
 pub struct ClockMonitor {
     trusted: Anchor,
     jump: Option<Jump>,
-    /// Time after which a jump is accepted.
+    /// How long a clock jump must persist before it is accepted.
     trust_after: Millis,
 }
 
@@ -112,7 +112,7 @@ impl ClockMonitor {
         self.trusted.wall_at(steady)
     }
 
-    /// Restarts the waiting time of a jump if another machine disagrees with the wall clock.
+    /// Restarts a jump's waiting period if another machine disagrees with the wall clock.
     /// `is_disputed` is called only if there is a jump.
     pub fn check_dispute(&mut self, steady: SteadyTime, is_disputed: impl FnOnce() -> bool) {
         if let Some(jump) = &mut self.jump

@@ -1,4 +1,4 @@
-//! Invariants over all tables, which must hold after every log entry.
+//! Cross-table invariants, which must hold after every log entry.
 //!
 //! Tests and simulations call [`violations`], which reads all rows. A running member calls
 //! [`check_row`] for a sample of its rows, and [`check_all`] only if it has few rows.
@@ -24,7 +24,7 @@ use crate::tables;
 
 pub use rows::{CHECKED, check_row};
 
-/// Returns a message for each violation.
+/// Returns one message per invariant violation.
 pub fn violations(tables: &dyn ReadTables) -> Result<Vec<String>, StorageFault> {
     let mut found = Vec::new();
     for table in CHECKED {
@@ -34,7 +34,7 @@ pub fn violations(tables: &dyn ReadTables) -> Result<Vec<String>, StorageFault> 
     Ok(found)
 }
 
-/// Adds a message to `found` for each violation that concerns several rows. Reads all rows.
+/// Adds a message to `found` for each violation that spans multiple rows. Reads all rows.
 pub fn check_all(tables: &dyn ReadTables, found: &mut Vec<String>) -> Result<(), StorageFault> {
     reference_counts_match(tables, found)?;
     stacks_of_versions_are_in_order(tables, found)?;
@@ -67,7 +67,7 @@ fn each_row<R: for<'b> Decode<'b, ()>>(
     each(tables, table, |key, value| visit(key, ::tables::decode(value, table.name)?))
 }
 
-/// Checks that the volumes of all accounts and buckets exist. `s3v` needs no row.
+/// Checks that every volume referenced by an account or bucket exists. `s3v` needs no row.
 fn volumes_exist(tables: &dyn ReadTables, found: &mut Vec<String>) -> Result<(), StorageFault> {
     let mut named: BTreeSet<VolumeName> = BTreeSet::new();
     each_row(tables, tables::USERS, |_, row: UserRow| {
@@ -115,7 +115,7 @@ fn reference_counts_match(
     each_row(tables, tables::OPEN_KEYS, |_, row: SessionRow| {
         for block in row.blocks {
             if !handed_out.insert(block) || references.contains_key(&block) {
-                found.push(format!("{block} is allocated to a session although it is in use"));
+                found.push(format!("{block} is allocated to a session but already in use"));
             }
         }
         Ok(())
@@ -144,16 +144,16 @@ fn reference_counts_match(
                 found.push(format!("{block} is deleted twice"));
             }
             if references.contains_key(&block) || handed_out.contains(&block) {
-                found.push(format!("{block} is deleted although it is in use"));
+                found.push(format!("{block} is deleted but still in use"));
             }
         }
         Ok(())
     })
 }
 
-/// Checks the order of versions. If a key has no current object, its newest version must be a
-/// delete marker. Each older version must contain the time at which it became noncurrent. The index
-/// of null versions must be complete.
+/// Checks version ordering. If a key has no current object, its newest version must be a delete
+/// marker. Each older version must record the time at which it became noncurrent. The null version
+/// index must be complete.
 fn stacks_of_versions_are_in_order(
     tables: &dyn ReadTables,
     found: &mut Vec<String>,
@@ -186,7 +186,7 @@ fn stacks_of_versions_are_in_order(
         }
         if own != sequence || (!version.is_null() && version.0 != sequence.0) {
             found.push(format!(
-                "version {version} of {name} is stored under another sequence number"
+                "version {version} of {name} is stored under the wrong sequence number"
             ));
         }
         if current.get(&key).is_some_and(|(newer, null)| {
@@ -217,7 +217,7 @@ fn buckets_and_their_indexes_agree(
     let (mut names, mut owned) = (BTreeMap::new(), BTreeMap::new());
     each_row(tables, tables::BUCKETS, |key, row: BucketRow| {
         if be64(tables::BUCKETS, key, 0)? != row.id.0 {
-            found.push(format!("{} is stored under another id", row.id));
+            found.push(format!("{} is stored under the wrong id", row.id));
         }
         names.insert(name_key(&row.volume, &row.name), row.id);
         owned.insert(user_bucket_key(&row.owner, &row.volume, &row.name), row.id);
@@ -250,7 +250,7 @@ fn deleted_buckets_are_empty(
     };
     let (live, ending) = (ids(tables::BUCKETS)?, ids(tables::DELETED_BUCKETS)?);
     if !live.is_disjoint(&ending) {
-        found.push("a bucket exists although it was deleted".to_owned());
+        found.push("a bucket is both live and marked as deleted".to_owned());
     }
     // The contents of deleted directories may outlive their bucket.
     let with_directories = ids(tables::DELETED_DIRECTORIES)?;
@@ -260,13 +260,13 @@ fn deleted_buckets_are_empty(
     for table in [tables::VERSIONS, tables::NULL_VERSIONS, tables::BUCKET_CONFIGS, tables::PREFIXES]
     {
         if !ids(table)?.is_subset(&live) {
-            found.push(format!("the table {} has rows of a deleted bucket", table.name));
+            found.push(format!("the table {} has rows for a deleted bucket", table.name));
         }
     }
     let reachable: BTreeSet<u64> = live.union(&ending).copied().collect();
     for table in [tables::UPLOADS, tables::PARTS, tables::COMPLETED_UPLOADS] {
         if !ids(table)?.is_subset(&reachable) {
-            found.push(format!("the table {} has rows of a deleted bucket", table.name));
+            found.push(format!("the table {} has rows for a deleted bucket", table.name));
         }
     }
     Ok(())
@@ -357,7 +357,7 @@ fn completions_and_their_times_agree(
         Ok(())
     })?;
     if there != expected {
-        found.push("completed uploads and their index by time do not match".to_owned());
+        found.push("completed uploads and their time index do not match".to_owned());
     }
     Ok(())
 }
@@ -436,7 +436,7 @@ fn credentials_and_their_indexes_agree(
         Ok(())
     })?;
     if there != ends {
-        found.push("temporary credentials and their index by expiry do not match".to_owned());
+        found.push("temporary credentials and their expiry index do not match".to_owned());
     }
     let mut there = BTreeMap::new();
     each_row(tables, tables::DELEGATION_TOKENS, |key, name: AccessKeyId| {

@@ -1,4 +1,4 @@
-//! Queries for the keys of the built-in KMS.
+//! Key lookups for the built-in KMS.
 
 use tables::{ReadTables, StorageFault, Visit};
 

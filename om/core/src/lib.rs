@@ -5,8 +5,8 @@
 //! and in every replay. It never reads a clock, generates random values, accesses files or waits.
 //!
 //! The following always holds, and [`invariants`] checks it:
-//! - The reference count of a block is correct. A block is never both live and in the table of
-//!   deleted blocks.
+//! - Block reference counts are accurate. A block is never both live and in the table of deleted
+//!   blocks.
 //! - The log entry that removes the last reference to a block also adds the block to the table of
 //!   deleted blocks.
 //! - The contents of a bucket are keyed by its id, which is never reused.

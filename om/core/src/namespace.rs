@@ -47,12 +47,12 @@ pub fn bucket(tables: &dyn ReadTables, id: BucketId) -> Result<Option<BucketRow>
     let row: Option<BucketRow> = rows::get(tables, BUCKETS, &bucket_key(id))?;
     // Every command stores a bucket under the id in its row.
     if row.as_ref().is_some_and(|row| row.id != id) {
-        return Err(rows::malformed(BUCKETS, &format!("the row of {id} contains another id")));
+        return Err(rows::malformed(BUCKETS, &format!("the row of {id} has a mismatched id")));
     }
     Ok(row)
 }
 
-/// Returns a bucket's configuration document of one kind.
+/// Returns the bucket's configuration document of the given kind.
 pub fn bucket_config(
     tables: &dyn ReadTables,
     id: BucketId,
@@ -61,7 +61,7 @@ pub fn bucket_config(
     let row: Option<BucketConfigRow> = rows::get(tables, BUCKET_CONFIGS, &config_key(id, kind))?;
     match row {
         Some(row) if row.document.kind() != kind => {
-            Err(rows::malformed(BUCKET_CONFIGS, "a document is stored under another kind"))
+            Err(rows::malformed(BUCKET_CONFIGS, "a document is stored under the wrong kind"))
         }
         row => Ok(row),
     }
@@ -131,7 +131,7 @@ pub fn version(
 /// reading. If more versions have been written since the read began, the read fails.
 const MAX_ABOVE: usize = 1_000;
 
-/// Returns an object of a key by its id, even if newer versions exist. Clients that are still
+/// Looks up a key's version by object id, even if newer versions exist. Clients that are still
 /// reading a replaced object need this.
 pub fn object(
     tables: &dyn ReadTables,
@@ -157,8 +157,8 @@ pub fn completed(
     rows::get(tables, COMPLETED_UPLOADS, &upload_key(at))
 }
 
-/// Returns the row of a volume, or `None` if the volume does not exist. `s3v` always exists, but
-/// has no row.
+/// Returns a volume's row, or `None` if the volume does not exist. `s3v` always exists, but has no
+/// row.
 pub fn volume(
     tables: &dyn ReadTables,
     name: &VolumeName,
@@ -171,7 +171,7 @@ pub fn user(tables: &dyn ReadTables, id: &UserId) -> Result<Option<UserRow>, Sto
     // Every command stores an account under the id in its row. If the ids differed, a request would
     // get the permissions of another account.
     if row.as_ref().is_some_and(|row| row.id != *id) {
-        return Err(rows::malformed(USERS, &format!("the row of {id:?} contains another id")));
+        return Err(rows::malformed(USERS, &format!("the row of {id:?} has a mismatched id")));
     }
     Ok(row)
 }

@@ -1,4 +1,4 @@
-//! Native ACLs of Ozone: text format, storage and inheritance.
+//! Ozone's native ACLs: text format, storage and inheritance.
 //!
 //! Entries use the text format of Ozone's command line: `user:tom:rwlc[ACCESS]`. A new key inherits
 //! from the longest matching prefix that has default entries, or else from its bucket. A new bucket
@@ -32,7 +32,7 @@ const RIGHTS: [(char, &str, NativeRights); 7] = [
     ('y', "WRITE_ACL", NativeRights::WRITE_ACL),
 ];
 
-/// An entry in text format. The name of its grantee has not been looked up yet.
+/// An entry parsed from text, with its grantee name not yet resolved.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ParsedEntry<'t> {
     pub grantee: ParsedGrantee<'t>,
@@ -115,7 +115,7 @@ pub fn of_volume(
     rows::get(tables, VOLUME_ACLS, &volume_acl_key(volume))
 }
 
-/// Returns the ACL of exactly this prefix. The empty prefix is the bucket itself.
+/// Returns the ACL set on this exact prefix. The empty prefix stands for the bucket itself.
 pub fn of_prefix(
     tables: &dyn ReadTables,
     bucket: &BucketRow,
@@ -127,7 +127,7 @@ pub fn of_prefix(
     rows::get(tables, PREFIXES, &prefix_acl_key(bucket.id, prefix))
 }
 
-/// Returns the ACLs of all prefixes of a bucket. The empty prefix is the bucket itself.
+/// Returns all prefix ACLs in a bucket. The empty prefix stands for the bucket itself.
 pub fn of_prefixes(
     tables: &dyn ReadTables,
     bucket: BucketId,

@@ -1,10 +1,10 @@
-//! Event notifications of buckets.
+//! Bucket event notifications.
 //!
-//! The log entry that makes a change also writes the row of the event. The event therefore exists
-//! if, and only if, the change does, even after a crash. Only buckets with a notification
-//! configuration have events. An event costs one more row, but no additional fsync. The leader
-//! delivers the events and then removes the rows ([`SettleEvents`](crate::SettleEvents)). A
-//! destination receives the events of one key in order.
+//! The log entry that makes a change also writes the event row. The event therefore exists if, and
+//! only if, the change does, even after a crash. Only buckets with a notification configuration
+//! emit events. An event costs one more row, but no additional fsync. The leader delivers the
+//! events and then removes the rows ([`SettleEvents`](crate::SettleEvents)). A destination receives
+//! each key's events in order.
 
 use std::collections::BTreeSet;
 
@@ -53,8 +53,8 @@ impl<'a> Event<'a> {
     }
 }
 
-/// Writes the event rows of a change, if the bucket's notification configuration matches it. The
-/// events of one log entry must have different sequence numbers.
+/// Writes the event rows for a change, if the bucket's notification configuration matches it.
+/// Events from the same log entry must have distinct sequence numbers.
 pub(crate) fn note(
     tables: &mut dyn WriteTables,
     bucket: &BucketRow,
@@ -92,7 +92,7 @@ pub(crate) fn note(
     Ok(())
 }
 
-/// Writes a test event for every destination of a new configuration.
+/// Queues a test event for each destination in a new configuration.
 pub(crate) fn test(
     tables: &mut dyn WriteTables,
     bucket: &BucketRow,
@@ -126,7 +126,7 @@ pub(crate) fn test(
     }
 }
 
-/// Returns the events that are waiting for delivery to a destination, oldest first.
+/// Returns a destination's pending events, oldest first.
 pub fn waiting(
     tables: &dyn ReadTables,
     destination: &str,
@@ -144,7 +144,7 @@ pub fn waiting(
     Ok(found)
 }
 
-/// Counts the events that are waiting for delivery to a destination, up to `max`.
+/// Counts a destination's pending events, up to `max`.
 pub fn count_waiting(
     tables: &dyn ReadTables,
     destination: &str,
@@ -153,7 +153,7 @@ pub fn count_waiting(
     count_under(tables, EVENTS, &events_of(destination), max)
 }
 
-/// Counts the dead-lettered events of a destination, up to `max`.
+/// Counts a destination's dead-lettered events, up to `max`.
 pub fn count_dead(
     tables: &dyn ReadTables,
     destination: &str,
@@ -179,14 +179,13 @@ pub(crate) fn count_under(
     Ok(counted as u64)
 }
 
-/// Returns all destinations with waiting events, including destinations that are no longer
-/// configured.
+/// Returns all destinations with pending events, including those that are no longer configured.
 pub fn destinations_waited_for(tables: &dyn ReadTables) -> Result<Vec<String>, StorageFault> {
     let mut found: Vec<String> = Vec::new();
     loop {
         let mut from = found.last().map_or(Vec::new(), |last| last.as_bytes().to_vec());
         if !from.is_empty() {
-            // Skip all events of the previous destination.
+            // Seek past the previous destination's events.
             from.push(1);
         }
         let mut next = None;

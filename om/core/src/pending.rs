@@ -41,11 +41,11 @@ pub fn reclaim(
     Ok(found)
 }
 
-/// Result of one step of a scan over the open sessions.
+/// Result of one step of the open session scan.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct OldSessions {
     pub objects: Vec<ObjectId>,
-    /// Start of the next step. `None` at the end of the table.
+    /// Cursor for the next step. `None` at the end of the table.
     pub next: Option<ObjectId>,
 }
 
@@ -86,7 +86,7 @@ pub fn has_deleted_directories(tables: &dyn ReadTables) -> Result<bool, StorageF
     Ok(!rows::is_empty_under(tables, DELETED_DIRECTORIES, b"")?)
 }
 
-/// Returns the time at which the first temporary credential expires.
+/// Returns the earliest expiration time of any temporary credential.
 pub fn first_credential_to_end(tables: &dyn ReadTables) -> Result<Option<Timestamp>, StorageFault> {
     let (keys, _) = rows::keys_under(tables, SESSIONS_BY_EXPIRY, b"", 1)?;
     keys.first().map(|key| rows::be64(SESSIONS_BY_EXPIRY, key, 0).map(Timestamp)).transpose()

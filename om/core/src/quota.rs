@@ -1,9 +1,9 @@
-//! Quotas of buckets and volumes, and the checks that enforce them.
+//! Bucket and volume quota enforcement.
 //!
-//! The rows of [`accounting`](crate::accounting) contain the usage. A quota is enforced only once
-//! the usage is known: after an upgrade from a release without accounting, the buckets must be
-//! counted first. A write that does not increase the usage is always allowed, so an overwrite with
-//! a smaller object succeeds even if the quota is exceeded.
+//! Usage is tracked by [`accounting`](crate::accounting). A quota is enforced only once the usage
+//! is known: after an upgrade from a release without accounting, the buckets must be counted first.
+//! A write that does not increase the usage is always allowed, so an overwrite with a smaller
+//! object succeeds even if the quota is exceeded.
 
 use om_types::{Quota, QuotaExceeded, QuotaScope, QuotaUnit, Usage};
 use tables::{ReadTables, StorageFault};
@@ -17,7 +17,7 @@ use crate::rows::{
 use crate::tables::{BUCKET_USAGE, META, PARTS, VOLUME_USAGE};
 use crate::{namespace, paths};
 
-/// Returns the quota of a bucket and its usage. The usage is `None` until it has been counted.
+/// Returns a bucket's quota and usage. The usage is `None` until it has been counted.
 pub fn of_bucket(
     tables: &dyn ReadTables,
     bucket: BucketId,
@@ -28,7 +28,7 @@ pub fn of_bucket(
     }))
 }
 
-/// Returns the quota of a volume and its usage. The usage is `None` until it has been counted.
+/// Returns a volume's quota and usage. The usage is `None` until it has been counted.
 pub fn of_volume(
     tables: &dyn ReadTables,
     volume: &VolumeName,
@@ -50,8 +50,7 @@ pub fn is_counted(tables: &dyn ReadTables) -> Result<bool, StorageFault> {
 }
 
 /// Checks whether a new version of `key` with `size` bytes stays within the quotas. In a file
-/// system bucket, the write also creates the missing directories of the key, which count as
-/// objects.
+/// system bucket, the write also creates any missing parent directories, which count as objects.
 pub fn check_object(
     tables: &dyn ReadTables,
     bucket: &BucketRow,

@@ -1,4 +1,4 @@
-//! Limit on the objects that a write or delete may replace.
+//! Ownership restriction on overwrites and deletes.
 
 use minicbor::{Decode, Encode};
 use tables::{ReadTables, StorageFault};
@@ -8,13 +8,12 @@ use crate::namespace;
 use crate::rows::{BucketRow, KeyHead, UserId, VersionRow, Versioning};
 use crate::versions;
 
-/// Limits a command to replacing and deleting the objects of one account.
+/// Restricts a command to overwriting or deleting objects owned by one account.
 ///
-/// The ACL of a bucket allows other accounts to create objects, but to replace or delete only their
-/// own objects:
-/// <https://docs.aws.amazon.com/AmazonS3/latest/userguide/acl-overview.html#permissions>. Another
-/// account may write the key after the request was authorized, so the command checks the owner when
-/// it is applied.
+/// A bucket ACL allows other accounts to create objects, but to replace or delete only their own
+/// objects: <https://docs.aws.amazon.com/AmazonS3/latest/userguide/acl-overview.html#permissions>.
+/// Another account may write the key after the request was authorized, so the command checks the
+/// owner when it is applied.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct ReplaceLimit {
     /// `None` for an anonymous requester, who owns no objects.
@@ -23,7 +22,7 @@ pub struct ReplaceLimit {
 }
 
 impl ReplaceLimit {
-    /// Returns whether a write or delete of the key would replace an object of another account.
+    /// Returns whether a write or delete of the key would replace another account's object.
     pub fn forbids(
         &self,
         tables: &dyn ReadTables,

@@ -6,7 +6,7 @@ use types::sealed::stored_length;
 use crate::namespace::Span;
 use crate::rows::{KeyBody, KeyRow};
 
-/// Streams of an encrypted object. They are stored consecutively.
+/// An encrypted object's streams, stored back to back.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sealed {
     streams: Vec<SealedStream>,
@@ -121,7 +121,7 @@ mod tests {
     }
 
     proptest! {
-        /// Compares the result with a search through all segments.
+        /// Checks the result against a linear search over all segments.
         #[test]
         fn the_stored_span_matches_a_search_through_all_segments(
             lengths in proptest::collection::vec(0..3 * SEGMENT, 1..5),

@@ -1,7 +1,7 @@
 //! Checks that the size of an object or part matches its pieces.
 //!
 //! A row contains the size of an object, and also the sizes of its parts and its pieces. If these
-//! do not add up, a reader gets too few bytes, or bytes of another part.
+//! do not add up, a reader gets too few bytes, or bytes from another part.
 //!
 //! Every command that stores pieces asserts that the new row is consistent ([`assert_kept`]).
 //! However, earlier releases may have stored inconsistent rows. A command that copies or changes

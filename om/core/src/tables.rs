@@ -1,8 +1,8 @@
-//! Tables of the namespace, with their numbers and key layouts.
+//! Namespace tables, with their numbers and key layouts.
 //!
-//! The files on disk contain the table numbers, so a number is never reused. Some tables are
-//! reserved for planned features, so that existing rows do not have to move later. The numbers 13
-//! and 14 were reserved for the tables of file system buckets, which use [`KEYS`] instead.
+//! Table numbers are part of the on-disk format and are never reused. Some tables are reserved for
+//! planned features, so that existing rows do not have to move later. The numbers 13 and 14 were
+//! reserved for the tables of file system buckets, which use [`KEYS`] instead.
 
 use tables::Table;
 
@@ -10,7 +10,7 @@ macro_rules! tables {
     ($($(#[$doc:meta])* $constant:ident = $id:literal $name:literal;)*) => {
         $($(#[$doc])* pub const $constant: Table = Table { id: $id, name: $name };)*
 
-        /// All tables, in the order of their numbers.
+        /// All tables, in numeric order.
         pub const ALL: &[Table] = &[$($constant),*];
     };
 }
@@ -85,13 +85,13 @@ tables! {
     /// `access key` → [`RevokedKeyRow`](crate::rows::RevokedKeyRow): access keys that the
     /// configuration must not restore.
     REVOKED_KEYS = 30 "revoked access keys";
-    /// `bucket id be64 · kind` → [`BucketConfigRow`](crate::rows::BucketConfigRow): configuration
-    /// documents of buckets.
+    /// `bucket id be64 · kind` → [`BucketConfigRow`](crate::rows::BucketConfigRow): bucket
+    /// configuration documents.
     BUCKET_CONFIGS = 31 "bucket configurations";
     /// `bucket id be64` → log entry that set the lifecycle rules. Contains only buckets with rules.
     LIFECYCLE_BUCKETS = 32 "buckets with a lifecycle";
     /// `bucket id be64` → id of the bucket that was the log target when logging was set up.
-    /// Contains only buckets with an access log.
+    /// Contains only buckets with access logging enabled.
     LOGGED_BUCKETS = 33 "logged buckets";
     /// `destination \0 sequence be64` → [`EventRow`](crate::rows::EventRow): notifications that are
     /// waiting for delivery.

@@ -47,7 +47,7 @@ pub(crate) fn etag(n: u8) -> ETag {
     ETag::whole(Md5([n; 16]))
 }
 
-/// Returns the encryption settings of an object with SSE-C.
+/// Returns encryption settings for an SSE-C object.
 pub(crate) fn sealed_object(n: u8) -> Encryption {
     Encryption { scheme: Scheme::Customer(KeyCheck([n; 32])), salt: Salt([n; 16]) }
 }

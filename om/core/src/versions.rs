@@ -93,7 +93,7 @@ pub(crate) fn in_stack(
     Ok(row.filter(|row| row.version() == version))
 }
 
-/// Returns an object from the newest `max` rows in [`VERSIONS`], regardless of its version id.
+/// Searches the newest `max` rows in [`VERSIONS`] for an object, regardless of its version id.
 pub(crate) fn object_in_stack(
     tables: &dyn ReadTables,
     bucket: BucketId,
@@ -134,8 +134,7 @@ pub(crate) fn push(
     check_newer(current.as_ref().map(|current| current.head.sequence), row.head.sequence)?;
     paths::keep_contents(bucket.id, key, current.as_ref(), row);
     let newest = make_way(tables, bucket, key, current, row.head.modified, freed)?;
-    // The clocks of two leaders can differ, but a newer version must not have an earlier time than
-    // an older one.
+    // Leaders' clocks can disagree, but modification times must not go backward within a key.
     row.head.modified = row.head.modified.max(newest);
     row.head.version = version_of(bucket, row.head.sequence);
     let at = paths::place(tables, bucket, key, row)?;
@@ -266,7 +265,7 @@ fn put_in_stack(
     Ok(())
 }
 
-/// Kind of the version that [`remove`] removed.
+/// Kind of version deleted by [`remove`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Removed {
     Object,
@@ -359,7 +358,7 @@ fn promote(
     Ok(())
 }
 
-/// Updates the row of a version after a change to its tags, lock or ACL.
+/// Updates a version's row after a change to its tags, lock or ACL.
 pub(crate) fn rewrite(
     tables: &mut dyn WriteTables,
     bucket: BucketId,

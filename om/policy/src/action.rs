@@ -10,11 +10,11 @@ use super::glob::Glob;
 use super::permission::{Permission, PermissionSet};
 use super::{MalformedPolicy, PolicyKind};
 
-/// The action of a request.
+/// The requested action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Action<'a> {
     S3(Permission),
-    /// Action of another service, with its full name: `iam:CreateUser`.
+    /// A non-S3 action, by its full name, such as `iam:CreateUser`.
     Other(&'a str),
 }
 
@@ -33,7 +33,7 @@ impl From<Permission> for Action<'_> {
     }
 }
 
-/// Actions of a statement. With `NotAction`, the statement applies to all others.
+/// A statement's action list. `NotAction` inverts the match.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Actions {
     s3: PermissionSet,

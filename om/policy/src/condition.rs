@@ -1,4 +1,4 @@
-//! Conditions of a statement: an operator, a key, and a list of values, at least one of which must
+//! Statement conditions: an operator, a key, and a list of values, at least one of which must
 //! match.
 //!
 //! The rules follow the AWS documentation. An absent key matches no value. A condition on it
@@ -67,7 +67,7 @@ enum Operator {
     Null,
 }
 
-/// Values of a condition, parsed as its operator requires.
+/// A condition's values, parsed into the type its operator expects.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum ConditionValues {
     Equal(Vec<Template>),
@@ -132,7 +132,7 @@ fn operator(text: &str) -> Option<(Quantifier, Operator, bool, bool)> {
     Some((quantifier, operator, is_negated, if_exists))
 }
 
-/// Parses all conditions of a statement. All of them have to hold.
+/// Parses a statement's conditions, all of which must hold.
 pub(super) fn parse(
     value: &Json,
     has_variables: bool,
@@ -224,7 +224,7 @@ impl ConditionValues {
         }
     }
 
-    /// Returns whether one of the values matches.
+    /// Returns whether any value matches.
     fn fits(&self, context_value: &ContextValue<'_>, context: &Context<'_>) -> bool {
         let length = if let ContextValue::Text(text) = context_value { text.len() } else { 0 };
         if !context.spend(length + VALUE * self.len()) {
@@ -335,7 +335,7 @@ impl Condition {
                 properties.iter().any(|context_value| fits(context_value) != self.is_negated)
             }
             Quantifier::None if properties.is_empty() => self.if_exists || self.is_negated,
-            // Without a quantifier, a key with several values matches if any of them does.
+            // Without a quantifier, a multivalued key matches if any of its values does.
             Quantifier::None => properties.iter().any(fits) != self.is_negated,
         }
     }

@@ -1,4 +1,4 @@
-//! Context of a request: the values of its condition keys.
+//! Request context: the condition key values for one request.
 
 use std::borrow::Cow;
 use std::cell::Cell;
@@ -85,7 +85,7 @@ impl<'a> ContextValue<'a> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ContextValues<'a> {
     One(ContextValue<'a>),
-    /// Values of a key that can have several.
+    /// Values of a multivalued key.
     Many(Vec<ContextValue<'a>>),
     /// All tags for a condition key such as `aws:PrincipalTag`. The policy selects one of them by
     /// its tag key.
@@ -104,8 +104,8 @@ pub enum ContextValues<'a> {
 pub struct Budget(Rc<Cell<usize>>);
 
 impl Budget {
-    /// Budget of one request. This is enough for a user with all policies that IAM's quotas allow,
-    /// and for headers of typical length.
+    /// Per-request budget. Sufficient for a user whose policies max out IAM's quotas, given headers
+    /// of typical length.
     const OF_REQUEST: usize = 4_000_000;
 
     /// Extends the budget for a request that affects many resources. An exhausted budget stays
@@ -127,8 +127,8 @@ impl Default for Budget {
     }
 }
 
-/// Values of the condition keys for one request. A key that is not set is absent. Conditions
-/// distinguish an absent key from an empty value.
+/// Condition key values for one request. A key that is not set is absent. Conditions distinguish an
+/// absent key from an empty value.
 #[derive(Debug, Clone, Default)]
 pub struct Context<'a> {
     properties: Vec<(KeyName, ContextValues<'a>)>,

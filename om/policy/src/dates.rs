@@ -1,4 +1,4 @@
-//! Dates in policies: the W3C profile of ISO 8601, or seconds since 1970.
+//! Dates in policies: the W3C profile of ISO 8601, or Unix epoch seconds.
 //!
 //! Specification:
 //! - <https://www.w3.org/TR/NOTE-datetime>
@@ -7,8 +7,8 @@ use types::Timestamp;
 
 const DAY: i64 = 86_400_000;
 
-/// Parses a date and returns milliseconds since 1970. A date without a time means midnight, and a
-/// time without a time zone is UTC.
+/// Parses a date and returns milliseconds since the Unix epoch. A date without a time means
+/// midnight, and a time without a time zone is UTC.
 pub fn parse(text: &str) -> Option<i64> {
     // A four-digit number is a year.
     if let Ok(seconds) = text.parse::<i64>()

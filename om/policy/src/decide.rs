@@ -49,7 +49,7 @@ pub struct Source<'p> {
     pub policy: &'p Policy,
 }
 
-/// Identity-based permissions of the caller.
+/// The caller's identity-based permissions.
 #[derive(Debug, Clone, Copy)]
 pub enum Grants<'p> {
     /// No permissions: an anonymous caller or a service.
@@ -105,18 +105,18 @@ impl fmt::Display for StatementPosition<'_> {
     }
 }
 
-/// Reason why a request was allowed or denied.
+/// Reason a request was allowed or denied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reason<'p> {
     Denied(StatementPosition<'p>),
     Allowed(StatementPosition<'p>),
-    /// An ACL of the resource allows the request.
+    /// An ACL on the resource allows the request.
     Granted,
     /// The resource belongs to the caller's account, and the caller is its root user.
     Owner,
-    /// The policies of this layer must allow the request, but do not.
+    /// Implicit deny: this layer had to allow the request, but none of its policies does.
     NotAllowed(Layer),
-    /// Evaluating the policies for this request takes too long.
+    /// Policy evaluation exceeded the request's work budget.
     TooExpensive,
 }
 
@@ -286,8 +286,7 @@ pub fn decide<'p>(request: &Request<'_>, policies: &Policies<'p>) -> Decision<'p
     }
 }
 
-/// Returns whether the permission that the resource grants is sufficient for a caller from the same
-/// account.
+/// Returns whether a resource-based grant alone is sufficient for a same-account caller.
 fn suffices(caller: &Caller, matched: PrincipalMatch, narrow: Option<Layer>) -> bool {
     match matched {
         PrincipalMatch::Exact => true,

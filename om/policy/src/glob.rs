@@ -36,7 +36,7 @@ struct Run(Vec<Item>);
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Item {
     Text(String),
-    /// A sequence of `?`, with its length.
+    /// A run of this many `?` wildcards.
     Any(usize),
 }
 

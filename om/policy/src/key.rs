@@ -108,7 +108,7 @@ keys! {
         Prefix "s3:prefix";
         RequestJobOperation "s3:RequestJobOperation";
         RequestJobPriority "s3:RequestJobPriority";
-        /// Keys of the tags that the request sets.
+        /// Tag keys that the request sets.
         RequestObjectTagKeys "s3:RequestObjectTagKeys";
         S3ResourceAccount "s3:ResourceAccount";
         SignatureAge "s3:signatureAge";
@@ -135,9 +135,9 @@ keys! {
         PrincipalTag "aws:PrincipalTag";
         RequestTag "aws:RequestTag";
         ResourceTag "aws:ResourceTag";
-        /// Tag of the bucket.
+        /// A tag on the bucket.
         BucketTag "s3:BucketTag";
-        /// Existing tag of the object.
+        /// A tag already on the object.
         ExistingObjectTag "s3:ExistingObjectTag";
         /// Tag that the request sets on the object.
         RequestObjectTag "s3:RequestObjectTag";
@@ -145,8 +145,8 @@ keys! {
     }
 }
 
-/// Condition key of a policy. Key names are case-insensitive, but tag keys are case-sensitive, as
-/// in S3.
+/// A policy condition key. Key names are case-insensitive, but tag keys are case-sensitive, as in
+/// S3.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Key {
     Plain(KeyName),
@@ -173,9 +173,9 @@ impl Key {
         }
     }
 
-    /// Parses a condition key of another service or of an identity provider. Everything after the
-    /// first colon is accepted: the prefix of an identity provider is a host and a path, which may
-    /// contain more colons and slashes.
+    /// Parses a condition key defined by another service or an identity provider. Everything after
+    /// the first colon is accepted: the prefix of an identity provider is a host and a path, which
+    /// may contain more colons and slashes.
     fn foreign(text: &str) -> Option<Self> {
         let lower = text.to_lowercase();
         let (service, rest) = lower.split_once(':')?;

@@ -1,15 +1,15 @@
 //! Parses AWS policies and decides what a request may do.
 //!
-//! [`Policy::parse`] validates the text of a policy once, up front. [`Policy::evaluate`] evaluates
-//! the parsed policy for any number of requests. [`decide`] combines the results of all policies
-//! that apply to a request. The results depend only on the policies and the [`Request`]; this crate
+//! [`Policy::parse`] validates the policy text once, up front. [`Policy::evaluate`] evaluates the
+//! parsed policy for any number of requests. [`decide`] combines the results of all policies that
+//! apply to a request. The results depend only on the policies and the [`Request`]; this crate
 //! knows nothing about buckets, rows or ACLs.
 //!
 //! Invariants:
 //! - An explicit denial wins, whichever policy contains it.
 //! - An ambiguous policy is rejected when it is set, not misinterpreted when it is evaluated.
-//! - Evaluating the policies of a request takes bounded time, whatever they contain. If the limit
-//!   is reached, the request is denied ([`Context::is_exhausted`]).
+//! - Evaluation time per request is bounded, whatever the policies contain. If the limit is
+//!   reached, the request is denied ([`Context::is_exhausted`]).
 
 mod action;
 mod condition;
@@ -59,7 +59,7 @@ pub enum PolicyKind {
 }
 
 impl PolicyKind {
-    /// Returns the maximum length of the text in bytes.
+    /// Returns the maximum document size in bytes.
     fn limit(self) -> usize {
         match self {
             Self::Bucket => 20 * 1024,
@@ -78,7 +78,7 @@ impl PolicyKind {
     }
 
     /// Returns whether a policy of this kind may use the key. Only S3 evaluates bucket policies,
-    /// and S3 requests never set condition keys of other services.
+    /// and S3 requests never set other services' condition keys.
     fn knows(self, key: &Key) -> bool {
         self != Self::Bucket || !matches!(key, Key::Foreign(_))
     }
@@ -90,7 +90,7 @@ pub enum Effect {
     Deny,
 }
 
-/// Reason why a document is not a valid policy.
+/// Error returned for an invalid policy document.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum MalformedPolicy {
     #[error("the policy is longer than {limit} bytes")]
@@ -172,8 +172,7 @@ impl Policy {
         parse::policy(text, kind)
     }
 
-    /// Parses the policy of a bucket. Each of its statements must apply to this bucket or its
-    /// objects.
+    /// Parses a bucket policy. Each of its statements must apply to this bucket or its objects.
     pub fn of_bucket(text: &str, bucket: &BucketPath) -> Result<Self, MalformedPolicy> {
         let policy = Self::parse(text, PolicyKind::Bucket)?;
         if policy.statements.iter().all(|statement| statement.resources.may_concern(bucket)) {
@@ -219,8 +218,9 @@ impl Policy {
         self.evaluate_with(request, |_, evaluate| evaluate())
     }
 
-    /// Evaluates the policy. For each statement, `conditions` gets the index and a closure that
-    /// evaluates the conditions. It may return a cached result instead of calling the closure.
+    /// Evaluates the policy. For each statement, `conditions` is called with the statement index
+    /// and a closure that evaluates the conditions. It may return a cached result instead of
+    /// calling the closure.
     fn evaluate_with(
         &self,
         request: &Request<'_>,

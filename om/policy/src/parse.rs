@@ -1,4 +1,4 @@
-//! Parses the text of a policy and rejects anything ambiguous.
+//! Parses policy documents and rejects anything ambiguous.
 //!
 //! Specification:
 //! - <https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_grammar.html>
@@ -31,7 +31,7 @@ pub(super) fn policy(text: &str, kind: PolicyKind) -> Result<Policy, MalformedPo
         }
     }
     let has_variables = match version {
-        // AWS assumes the older version if a policy does not name one.
+        // AWS assumes the older version if a policy does not specify one.
         None | Some("2008-10-17") => false,
         Some("2012-10-17") => true,
         Some(_) => return Err(MalformedPolicy::Version),

@@ -33,7 +33,7 @@ pub enum Scope {
     Account,
     Bucket,
     Object,
-    /// Other S3 resources, which Trioxide does not have.
+    /// S3 resource types that Trioxide does not support.
     Other,
 }
 

@@ -12,18 +12,18 @@ use std::fmt;
 use super::MalformedPolicy;
 use super::json::Json;
 
-/// The caller of a request, as policies describe it.
+/// The requester, in the terms that policies use.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Caller {
     Anonymous,
     /// The root user of an account, which signs with the account's own credentials.
     Root(Account),
-    /// A user of an account. The name includes its path: `engineering/ada`.
+    /// An IAM user. The name includes its path: `engineering/ada`.
     User {
         account: Account,
         name: String,
     },
-    /// A session of a role. The name of the role includes its path.
+    /// A role session. The role name includes its path.
     Session {
         account: Account,
         role: String,
@@ -31,7 +31,7 @@ pub enum Caller {
     },
     /// A service that acts on its own behalf: `logging.s3.amazonaws.com`.
     Service(String),
-    /// A user of an identity provider who wants to assume a role. Contains the provider's ARN.
+    /// A federated user requesting a role. Holds the identity provider's ARN.
     Federated(String),
 }
 
@@ -69,7 +69,7 @@ impl Caller {
             Self::User { account, name } => {
                 Some(format!("arn:aws:iam::{}:user/{name}", account.id))
             }
-            // The ARN of a session does not include the path of its role.
+            // A session ARN omits the role's path.
             Self::Session { account, role, session } => {
                 let name = role.rsplit('/').next().unwrap_or(role);
                 Some(format!("arn:aws:sts::{}:assumed-role/{name}/{session}", account.id))
@@ -104,7 +104,7 @@ enum Principal {
     Federated(String),
 }
 
-/// Principals of a statement. With `NotPrincipal`, the statement applies to everybody else.
+/// A statement's principals. `NotPrincipal` inverts the match.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Principals {
     named: Vec<Principal>,

@@ -1,4 +1,4 @@
-//! Resources of requests and of statements: ARNs of the form
+//! Resources in requests and statements: ARNs of the form
 //! `arn:partition:service:region:account:resource`.
 //!
 //! A wildcard matches characters within one of the six fields. The last field contains everything
@@ -21,7 +21,7 @@ use super::context::Context;
 use super::template::{Extent, Pattern, Piece, Reading, Verdict, parse};
 use super::{Effect, MalformedPolicy, PolicyKind};
 
-/// Volume of a bucket, relative to the caller.
+/// A bucket's volume, relative to the caller.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Locality<'a> {
     /// The volume of the caller's account.
@@ -63,7 +63,7 @@ enum Unqualified {
     Anywhere,
 }
 
-/// The resource of a request.
+/// The resource that a request targets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Resource<'a> {
     service: Cow<'a, str>,
@@ -89,8 +89,8 @@ impl<'a> Resource<'a> {
         }
     }
 
-    /// Returns the resource of a request that does not affect a bucket. It matches only statements
-    /// that apply to all resources.
+    /// Returns the resource for requests that target no bucket. It matches only statements that
+    /// apply to all resources.
     pub fn store() -> Self {
         Self::s3(Cow::Borrowed("*"), None)
     }
@@ -133,8 +133,7 @@ impl<'a> Resource<'a> {
         Some(Self { service, region, account, resource, locality: None, is_directory: false })
     }
 
-    /// Parses the ARN of any resource. `home` is the volume of a bucket if the ARN does not name
-    /// one.
+    /// Parses any resource ARN. The volume defaults to `home` if the ARN omits it.
     pub fn arn_at(text: &'a str, home: &'a VolumeName) -> Option<Self> {
         let resource = Self::arn(text)?;
         if resource.service != "s3" || !resource.region.is_empty() {
@@ -164,7 +163,7 @@ pub(super) enum Owner {
     Bucket,
 }
 
-/// Resources of a statement. With `NotResource`, the statement applies to all others.
+/// A statement's resources. `NotResource` inverts the match.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Resources {
     patterns: Vec<ResourcePattern>,
@@ -225,7 +224,7 @@ impl Resources {
         self.is_negated && !(is_unknown && effect == Effect::Allow)
     }
 
-    /// Returns whether one of the patterns can match this bucket or something in it.
+    /// Returns whether any pattern can match this bucket or something in it.
     pub(super) fn may_concern(&self, bucket: &BucketPath) -> bool {
         self.is_negated || self.patterns.iter().any(|pattern| pattern.may_concern(bucket))
     }
@@ -242,8 +241,8 @@ impl ResourcePattern {
         if fields.first().is_none_or(|first| *first != [Piece::Text("arn".to_owned())]) {
             return Err(wrong());
         }
-        // An identity policy may omit the last fields of an ARN, which then match anything. A
-        // resource policy must contain all of them.
+        // An identity policy may omit trailing ARN fields, which then match anything. A resource
+        // policy must contain all of them.
         if fields.len() < 3 || (fields.len() < 6 && kind.is_resource_policy()) {
             return Err(wrong());
         }

@@ -1,8 +1,8 @@
 //! Policy strings with wildcards (`*` and `?`) and variables (`${…}`). Some elements do not allow
 //! wildcards, and the older policy version does not support variables.
 //!
-//! The value of a variable is inserted literally: a `*` in a user name is not a wildcard. A string
-//! that contains a variable without a value or a default matches nothing.
+//! Variables are substituted literally: a `*` in a user name is not a wildcard. A string that
+//! contains a variable without a value or a default matches nothing.
 //!
 //! Specification:
 //! - <https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_variables.html>
@@ -55,7 +55,7 @@ impl Piece {
             KeyLookup::One(Cow::Owned(context_value)) => {
                 Some(Cow::Owned(context_value.text().into_owned()))
             }
-            // If the key has several values, it is unclear which one to insert.
+            // A multivalued key has no single value to substitute.
             KeyLookup::Absent | KeyLookup::Many(_) => None,
         };
         value
@@ -75,7 +75,7 @@ impl Piece {
 
 /// Minimum cost of comparing a string with a pattern, even if the first character differs.
 const PATTERN: usize = 16;
-/// Cost of inserting the value of a variable, excluding the length of the value.
+/// Fixed cost of substituting a variable, on top of the value's length.
 const VARIABLE: usize = 64;
 /// Cost of each piece of a pattern with variables. Such a pattern is rebuilt for each comparison.
 const PIECE: usize = 50;
@@ -134,8 +134,8 @@ impl Template {
         parse(text, Reading { has_variables, has_wildcards: false }).map(Self)
     }
 
-    /// Inserts the values of the variables. Returns `None` if one of them has no value, or if the
-    /// request's budget is exhausted.
+    /// Substitutes the variables. Returns `None` if any is undefined or the request's budget is
+    /// exhausted.
     pub(super) fn resolve<'c>(&'c self, context: &'c Context<'_>) -> Option<Cow<'c, str>> {
         if let [Piece::Text(text)] = self.0.as_slice() {
             return Some(Cow::Borrowed(text));
@@ -164,8 +164,7 @@ impl Template {
     }
 }
 
-/// A string with wildcards. If it has no variables, it is prepared for matching when the policy is
-/// parsed.
+/// A string with wildcards. If it has no variables, it is compiled when the policy is parsed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Pattern {
     Fixed(Glob),

@@ -22,7 +22,7 @@ pub(crate) struct Report {
     uses_written: usize,
 }
 
-/// Maximum number of rows that one command removes or writes.
+/// Maximum number of rows removed or written per command.
 const BATCH: u32 = 1_000;
 
 impl CredentialCleanup {

@@ -10,7 +10,7 @@ use crate::log::{Log, propose};
 
 pub(crate) const NAME: &str = "directory-purge";
 
-/// Removes the rows of everything in deleted directories, a bounded number per pass.
+/// Purges the contents of deleted directories, a bounded number of rows per pass.
 pub(crate) struct DirectoryPurge {
     log: Log,
 }
@@ -20,8 +20,8 @@ pub(crate) struct Report {
     rows: u32,
 }
 
-/// Maximum number of rows and block references that one command removes. A command of this size
-/// takes a few milliseconds and delays all commands after it.
+/// Maximum number of rows and block references removed per command. A full batch blocks later
+/// commands for a few milliseconds.
 const BATCH: u32 = 1_000;
 
 impl DirectoryPurge {

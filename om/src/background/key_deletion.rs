@@ -25,7 +25,7 @@ pub(crate) struct KeyDeletion {
     clock: Arc<OmClock>,
     grace: Millis,
     every: Duration,
-    /// Time at which the service last ran out of blocks to report.
+    /// Time when the backlog was last drained.
     last: Option<Instant>,
 }
 
@@ -35,7 +35,7 @@ pub(crate) struct Report {
     blocks: usize,
 }
 
-/// Maximum number of blocks in one call to the SCM. The request is then a few tens of kilobytes.
+/// Maximum number of blocks per SCM call, which keeps requests to a few tens of kilobytes.
 const BATCH: usize = 1_000;
 /// Grace period for readers of deleted blocks while the storage is full. It is short because
 /// writers are waiting for the space, and most reads finish sooner.

@@ -65,8 +65,8 @@ pub(crate) struct Report {
     to_be_copied: u32,
 }
 
-/// Limits of one step. A step within these limits takes a few milliseconds, and its log entry is
-/// not much larger than that of a DeleteObjects request.
+/// Per-step limits. They keep a step to a few milliseconds, and its log entry about as large as
+/// that of a DeleteObjects request.
 const BOUNDS: Bounds = Bounds { rows: 1_000, due: 250 };
 
 /// Length of the pause after each step, as a multiple of the step's duration. It limits a scan to a

@@ -1,8 +1,8 @@
 //! Background services. Each pass finds its work in the tables, does a bounded amount of it, and
 //! leaves the rest to the next pass.
 //!
-//! Only the leader runs passes, and it reads its own tables. The commands that a pass proposes
-//! check the rows again when they are applied, so a stale leader can do no harm.
+//! Only the leader runs passes, and it reads its own tables. Proposed commands revalidate the rows
+//! at apply time, so a stale leader can do no harm.
 
 mod credentials;
 mod directory_purge;

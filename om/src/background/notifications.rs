@@ -28,7 +28,7 @@ use crate::clock::OmClock;
 use crate::log::{Log, propose};
 use crate::notifications::{Backoffs, DeliveryError, DeliveryQueue, Destination, document};
 
-/// Maximum number of events that one pass delivers and one log entry removes.
+/// Maximum number of events delivered per pass and removed per log entry.
 const BATCH: usize = 100;
 /// Number of events to read while some keys are backing off. It is large, so that the batch also
 /// contains events for other keys.
@@ -37,12 +37,12 @@ const BATCH_DURING_BACKOFF: usize = 2_000;
 const SETTLE_EVERY: Duration = Duration::from_secs(1);
 /// Maximum number of concurrent deliveries.
 const MAX_IN_FLIGHT: usize = 8;
-/// Number of failures after which a pass ends if it has delivered nothing. The other events would
-/// probably fail as well.
+/// Number of failures after which a pass with no successful delivery gives up. The remaining events
+/// would probably fail too.
 const MAX_FAILED: usize = MAX_IN_FLIGHT;
 /// Number of refusals after which an event is dead-lettered.
 const REFUSALS: u32 = 5;
-/// Maximum number of events that one log entry dead-letters.
+/// Maximum number of events dead-lettered per log entry.
 const MAX_DEAD_EVENTS: u64 = 500;
 /// Maximum number of events waiting for a destination that is no longer configured.
 const UNKNOWN_WAITING: u64 = 100_000;
@@ -220,8 +220,8 @@ impl Reconcile for EventDelivery {
     }
 }
 
-/// Limits the number of waiting events, both for configured destinations and for those that are no
-/// longer configured.
+/// Caps the event backlog of each destination, including destinations that are no longer
+/// configured.
 pub(crate) struct EventLimits {
     log: Log,
     max: BTreeMap<String, u64>,

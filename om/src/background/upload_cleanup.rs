@@ -22,7 +22,7 @@ pub(crate) struct Report {
     purged_of: Option<u64>,
 }
 
-/// Maximum number of rows that one command removes.
+/// Maximum number of rows removed per command.
 const BATCH: u32 = 1_000;
 
 impl UploadCleanup {
@@ -46,7 +46,7 @@ impl Reconcile for UploadCleanup {
         if let Some(bucket) = ending {
             propose(&self.log, PurgeBucket { bucket, limit: BATCH, now }).await?;
             report.purged_of = Some(bucket.0);
-            // There may be more rows of this bucket, or another deleted bucket.
+            // This bucket may have more rows, or another deleted bucket may be waiting.
             requeue = Requeue::Now;
         }
         if oldest.is_some_and(|oldest| oldest < completed_before) {

@@ -20,12 +20,12 @@ pub(crate) struct Report {
     is_counted: bool,
 }
 
-/// Maximum number of rows that one command counts. This takes a few milliseconds, during which
-/// other commands wait.
+/// Maximum number of rows counted per command. A full batch blocks other commands for a few
+/// milliseconds.
 const BATCH: u32 = 2_000;
 
 impl UsageCount {
-    /// Interval between passes. It is short, because a pass without work reads only a single row.
+    /// Interval between passes. It can be short because an idle pass reads only one row.
     pub(crate) const PAUSE: Duration = Duration::from_secs(1);
 
     pub(crate) fn new(log: Log) -> Self {

@@ -1,4 +1,4 @@
-//! Locations of containers, as the SCM last reported them.
+//! Container locations, as last reported by the SCM.
 
 use std::collections::{BTreeSet, HashMap};
 use std::fmt;
@@ -50,7 +50,7 @@ impl fmt::Debug for Locations {
     }
 }
 
-/// Cached locations, and the containers whose locations must be requested from the SCM.
+/// Result of a cache lookup: the hits, and the containers to fetch from the SCM.
 #[derive(Default)]
 struct CacheLookup {
     found: HashMap<ContainerId, Located>,
@@ -75,9 +75,8 @@ impl Locations {
         self.remember([(container, located)]);
     }
 
-    /// Returns the locations of these containers. Containers for which the SCM knows no replica are
-    /// missing from the result. `refresh` bypasses the cache, for a reader that could not read from
-    /// a cached location.
+    /// Returns the locations of these containers. Containers with no known replica are omitted.
+    /// `refresh` bypasses the cache, for a reader that could not read from a cached location.
     pub(crate) async fn locate(
         &self,
         containers: &BTreeSet<ContainerId>,
@@ -98,7 +97,7 @@ impl Locations {
         }
         match self.ask(&missing, deadline).await {
             Ok(answered) => found.extend(answered),
-            // While the SCM is unreachable, an old location is better than none.
+            // While the SCM is unreachable, a stale location is better than none.
             Err(error) => {
                 let known = self.0.known.lock();
                 for container in missing {

@@ -22,13 +22,13 @@ use types::RequestId;
 /// slower call has probably failed.
 const SCM_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Client for the SCM, and everything that a call to it needs.
+/// An SCM client, bundled with the context needed to make calls.
 #[derive(Clone)]
 pub(crate) struct ScmHandle {
     pub(crate) scm: Arc<dyn Scm>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) entropy: Arc<dyn Entropy>,
-    /// Ends background requests when the process stops.
+    /// Cancels background requests on shutdown.
     pub(crate) shutdown: Shutdown,
 }
 

@@ -1,4 +1,4 @@
-//! Pool of blocks, which the OM leases from the SCM in batches before it needs them.
+//! Pool of blocks leased from the SCM in batches, ahead of demand.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
@@ -41,8 +41,7 @@ struct Inner {
     lease_batch: u32,
     lease_batch_max: u32,
     stocks: Mutex<BTreeMap<Replication, Stock>>,
-    /// Allows only one refill at a time, because one batch is enough for all writes that find the
-    /// pool empty.
+    /// Serializes refills, because one batch is enough for all writers that find the pool empty.
     refilling: tokio::sync::Mutex<()>,
     /// Time at which the SCM last refused a lease because the storage is full; `None` after a
     /// successful lease.
@@ -145,7 +144,7 @@ impl BlockPool {
             .ok_or_else(|| NoBlocks::Other("the SCM leased too few blocks".to_owned()))
     }
 
-    /// Checks whether a write would get blocks.
+    /// Checks whether blocks can currently be allocated.
     pub(crate) async fn check(
         &self,
         replication: Replication,

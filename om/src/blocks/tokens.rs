@@ -27,8 +27,8 @@ struct Keys {
     is_fetching: bool,
 }
 
-/// Age at which the keys are fetched again. Once a minute is enough: the SCM rotates the signing
-/// key once a day, and tokens signed with the previous key stay valid for hours.
+/// Key refresh interval. Once a minute is enough: the SCM rotates the signing key once a day, and
+/// tokens signed with the previous key stay valid for hours.
 const FRESH: Millis = Millis(60_000);
 
 impl fmt::Debug for Tokens {
@@ -74,7 +74,7 @@ impl Tokens {
         }))
     }
 
-    /// Returns a signer for tokens. It waits for the SCM only if there is no key yet.
+    /// Returns a token signer. Waits for the SCM only if no key is cached yet.
     pub(crate) async fn sealer(&self, deadline: Instant) -> Result<Sealer, String> {
         if let Some(sealer) = self.sealer_now() {
             return Ok(sealer);

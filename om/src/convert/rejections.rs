@@ -1,4 +1,4 @@
-//! Converts rejections of commands to rejections of the API calls that proposed them.
+//! Maps command rejections to the corresponding API rejections.
 
 use om_api as api;
 use om_api::BucketRejected::NoSuchBucket;

@@ -26,8 +26,8 @@ const SALT: usize = 16;
 /// Encrypts keys as `salt · ciphertext · tag`.
 ///
 /// Each wrapped key is encrypted with its own subkey, derived from the wrapping key and a random
-/// salt. If the wrapping key encrypted the data keys of all objects directly, some of their random
-/// 96-bit nonces would eventually repeat.
+/// salt. Encrypting every data key directly with the wrapping key would eventually cause a
+/// collision among the random 96-bit nonces.
 ///
 /// `purpose` identifies the owner of the key. It is authenticated, so decryption fails for any
 /// other owner.
@@ -85,7 +85,7 @@ fn only_nonce() -> Nonce {
     Nonce::assume_unique_for_key([0; NONCE_LEN])
 }
 
-/// Derives a key for one purpose from the master key. This way, administrators have to protect and
+/// Derives a purpose-specific key from the master key. This way, administrators have to protect and
 /// back up only one key, and no key serves two purposes.
 pub(super) fn of_master(master: &MasterKey, purpose: &[u8]) -> Result<Wrapping, WrapError> {
     let mut key = Zeroizing::new([0; 32]);
@@ -102,7 +102,7 @@ pub(super) fn new_key(entropy: &dyn Entropy) -> Zeroizing<[u8; 32]> {
     key
 }
 
-/// The store's own key, which SSE-S3 uses.
+/// The server-managed key used for SSE-S3.
 pub(crate) struct StoreKey {
     wrapping: Wrapping,
     entropy: Arc<dyn Entropy>,

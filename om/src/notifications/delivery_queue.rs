@@ -1,5 +1,5 @@
-//! Order of deliveries: events for the same key are delivered sequentially, and events for
-//! different keys in parallel.
+//! Delivery ordering: events for the same key are delivered sequentially, and events for different
+//! keys in parallel.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -13,8 +13,8 @@ pub(crate) fn subject(event: &EventRow) -> Subject {
     (event.bucket.clone(), event.key.clone())
 }
 
-/// Backoff of each key whose next event could not be delivered. It exists only in memory: a new
-/// leader starts without backoffs, and creates them when its own deliveries fail.
+/// Per-key backoff state for failed deliveries. It is not persisted, so a new leader starts with no
+/// backoffs.
 #[derive(Debug, Default)]
 pub(crate) struct Backoffs(BTreeMap<Subject, Backoff>);
 
@@ -75,8 +75,8 @@ fn pause(failures: u32) -> types::Millis {
 /// Events of one batch, in the order in which they may be delivered.
 #[derive(Debug)]
 pub(crate) struct DeliveryQueue {
-    /// Indexes of the remaining events of each subject. The first event is being delivered, or is
-    /// the next one to deliver.
+    /// Indices of each subject's remaining events. The front event is either in flight or next in
+    /// line.
     left: BTreeMap<Subject, VecDeque<usize>>,
     ready: VecDeque<Subject>,
 }
@@ -174,7 +174,7 @@ mod tests {
         assert_eq!(backoffs.record_failure(event, *sequence, false, SteadyTime(1_500)), 1);
         assert_eq!(backoffs.record_failure(event, *sequence, true, SteadyTime(2_500)), 2);
         assert_eq!((first(&backoffs, 4_499), first(&backoffs, 4_500)), (Some(1), Some(0)));
-        // The backoff starts over for the next event of the key.
+        // The backoff resets for the key's next event.
         let (sequence, event) = &events[2];
         assert_eq!(backoffs.record_failure(event, *sequence, true, SteadyTime(9_000)), 1);
         assert_eq!(first(&backoffs, 9_500), Some(0));

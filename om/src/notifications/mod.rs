@@ -1,6 +1,5 @@
-//! Destinations of events. Only an administrator can define them. Clients that configure
-//! notifications for a bucket can only choose one of these, which prevents server-side request
-//! forgery (SSRF).
+//! Event destinations. Only an administrator can define them. Clients that configure notifications
+//! for a bucket can only choose one of these, which prevents server-side request forgery (SSRF).
 
 mod delivery_queue;
 mod document;
@@ -18,19 +17,18 @@ pub(crate) use delivery_queue::{Backoffs, DeliveryQueue};
 pub(crate) use document::document;
 pub(crate) use webhook::DeliveryError;
 
-/// A webhook. Each event is posted to it separately, and events of the same key are posted in
-/// order.
+/// A webhook destination. Events are posted one per request, in order for each key.
 #[derive(Clone)]
 pub struct Destination {
     web: WebClient,
     url: Uri,
     /// Token to send as `Authorization: Bearer …`.
     token: Option<Zeroizing<String>>,
-    /// Timeout of a request.
+    /// Per-request timeout.
     pub timeout: Duration,
     /// Time after which a waiting event is dead-lettered.
     pub give_up_after: Duration,
-    /// Maximum number of waiting events. If there are more, the oldest ones are dead-lettered.
+    /// Maximum backlog. Beyond it, the oldest events are dead-lettered.
     pub max_waiting: u64,
 }
 

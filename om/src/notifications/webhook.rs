@@ -8,7 +8,7 @@ use web_client::{Limits, WebError};
 
 use super::Destination;
 
-/// Maximum size of a response. Its content is ignored.
+/// Maximum response size. The body is ignored.
 const MAX_ANSWER: usize = 64 << 10;
 
 /// Reason why a destination did not accept an event.

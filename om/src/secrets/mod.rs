@@ -18,12 +18,12 @@ pub(crate) const ACCESS_KEY_LETTERS: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234
 const SECRET_LETTERS: &[u8; 64] =
     b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-/// Generates an access key with 20 characters, as in AWS, and 100 bits of entropy.
+/// Generates an AWS-style 20-character access key with 100 bits of entropy.
 pub(crate) fn new_access_key(entropy: &dyn Entropy) -> String {
     letters(entropy, ACCESS_KEY_LETTERS, 20)
 }
 
-/// Generates a secret with 40 characters, as in AWS, and 240 bits of entropy.
+/// Generates an AWS-style 40-character secret with 240 bits of entropy.
 pub(crate) fn new_secret(entropy: &dyn Entropy) -> Zeroizing<String> {
     Zeroizing::new(letters(entropy, SECRET_LETTERS, 40))
 }

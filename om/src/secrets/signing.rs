@@ -49,7 +49,7 @@ fn hmac(key: &[u8], text: &str) -> Zeroizing<[u8; 32]> {
 /// secret are never used for a new one.
 pub(crate) struct SigningKeys(Cache<KeySource, Zeroizing<[u8; 32]>>);
 
-/// Source of a derived key: access key, version of its secret, and scope.
+/// Inputs to key derivation: access key, secret version and scope.
 type KeySource = (AccessKeyId, u64, Scope);
 
 /// Maximum number of cached keys. A full cache takes about 2 MB.

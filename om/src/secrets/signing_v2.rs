@@ -1,4 +1,4 @@
-//! AWS Signature Version 2, which is an HMAC-SHA1 with the secret itself.
+//! AWS Signature Version 2, which is an HMAC-SHA1 keyed with the secret itself.
 
 use aws_lc_rs::hmac;
 

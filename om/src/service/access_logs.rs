@@ -1,5 +1,5 @@
-//! Access logs: lists the buckets that have one, and checks who may configure them. The gateways
-//! write the logs.
+//! Access logging: lists the buckets that have it enabled, and authorizes configuration changes.
+//! The gateways write the logs.
 
 use bucket_config::LoggingConfiguration;
 use om_access::{AuthzContext, Denied, Identity, LogSource, RequestProperties};

@@ -1,4 +1,4 @@
-//! Reads and sets the public access block of a whole account.
+//! Gets and sets the account-level public access block.
 
 use bucket_config::PublicAccessBlock;
 use om_access::{AdminAction, Denied};

@@ -78,7 +78,7 @@ impl OmService {
         deleted.map_err(|error| error.map_rejection(IntoApi::into_api))
     }
 
-    /// Returns the id of an account that is named by number or id. Does not fail if the account is
+    /// Resolves an account number or id to the account's id. Does not fail if the account is
     /// missing: the command reports that, so that a retried deletion gets the same reply as the
     /// first attempt.
     async fn account_to_change(

@@ -159,8 +159,8 @@ impl OmService {
         }
     }
 
-    /// Returns the ACL to store, if the requester may set it, and the state of the object on which
-    /// this decision was based.
+    /// Authorizes the request and returns the ACL to store, along with the object state it was
+    /// authorized against.
     async fn acl_to_set(
         &self,
         cx: &CallContext,

@@ -14,7 +14,7 @@ use super::OmService;
 use super::calls::ReadError;
 use crate::blocks::NoBlocks;
 
-/// Maximum number of rows to count for an overview, which limits how long the overview takes.
+/// Maximum number of rows to count for an overview, to bound its latency.
 const MAX_COUNTED: usize = 10_000;
 
 /// Maximum time that the status overview waits for the SCM.
@@ -107,7 +107,7 @@ impl OmService {
         match tokio::time::timeout_at(deadline.into(), hashing).await {
             Ok(Ok(Ok(digest))) => Some(digest.to_string()),
             Ok(Ok(Err(fault))) => {
-                tracing::error!(%fault, "cannot compute the digest of the namespace");
+                tracing::error!(%fault, "cannot compute the namespace digest");
                 None
             }
             Ok(Err(_)) | Err(_) => None,

@@ -29,8 +29,8 @@ impl OmService {
                     }
                     Err(stop) => return Err(stop),
                 };
-                // The command already names the object to append to, so the returned `ReplaceLimit`
-                // is not needed.
+                // The command already pins the append target, so the returned `ReplaceLimit` is not
+                // needed.
                 entry.allow_write_if(tables, &request.key, &request.condition)?;
                 Ok(Some((self.lifecycles.get(tables, &entry.bucket)?, entry.origin(&cx))))
             })

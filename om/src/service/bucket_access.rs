@@ -23,8 +23,7 @@ use super::calls::{
     BucketRefusal, ReadError, Refusal, denied, find_bucket, properties, unauthorized,
 };
 
-/// A bucket that a request has opened, with everything that determines what the request may do
-/// there.
+/// A bucket opened for a request, with the context needed to authorize actions on it.
 #[derive(Debug)]
 pub(super) struct BucketAccess<'r> {
     pub(super) identity: Identity,
@@ -131,8 +130,8 @@ impl BucketAccess<'_> {
         denied(why)
     }
 
-    /// Checks whether the limit forbids replacing the key's current object, before the client sends
-    /// its data. The command checks this again.
+    /// Fails early, before the client uploads any data, if the limit forbids replacing the key's
+    /// current object. The command repeats this check.
     fn check_limit<R: Refusal>(
         &self,
         tables: &dyn ReadTables,

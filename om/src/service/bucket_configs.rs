@@ -1,4 +1,4 @@
-//! Reads and sets the configuration of buckets.
+//! Gets and sets bucket configuration.
 
 use bucket_config::access::ObjectOwnership;
 use bucket_config::{BucketDocument, ConfigKind, Invalid};

@@ -1,4 +1,4 @@
-//! Creates, deletes, shows and lists buckets.
+//! Creates, deletes, describes and lists buckets.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +28,7 @@ impl<'t> Names<'t> {
         Self { tables, known: BTreeMap::new() }
     }
 
-    /// Returns the user with their display name, or with their id if they were deleted.
+    /// Resolves a user's display name, falling back to the id if the user was deleted.
     pub(super) fn show(&mut self, id: &UserId) -> Result<api::DisplayUser, StorageFault> {
         if let Some(name) = self.known.get(id) {
             return Ok(api::DisplayUser { id: id.clone(), display_name: name.clone() });
@@ -68,8 +68,8 @@ pub(super) fn show(
     })
 }
 
-/// Returns the permissions that the requester needs for the bucket settings in the request, in
-/// addition to the permission to create the bucket.
+/// Returns the extra permissions, beyond creating the bucket, that the requested bucket settings
+/// require.
 fn beginning(request: &api::CreateBucket, acl: Option<&AclRequest>) -> Vec<Action> {
     let has_acl = acl.is_some_and(|acl| *acl != AclRequest::Canned(CannedAcl::Private));
     let wanted = [
@@ -119,8 +119,7 @@ impl OmService {
                     let action = AdminAction::BeginBucket(permission, &request.bucket);
                     self.administer::<Rejected>(tables, &request.by, action, None)?;
                 }
-                // Trioxide itself cannot own a bucket, so a request from Trioxide must name an
-                // owner.
+                // The system identity cannot own a bucket, so its requests must specify an owner.
                 let nobody = || denied::<Rejected>(Denied::AccessDenied);
                 let owner =
                     named_owner.or_else(|| identity.user_id().cloned()).ok_or_else(nobody)?;
@@ -299,8 +298,9 @@ impl OmService {
     }
 }
 
-/// Id that no bucket can have. Ids are log indexes, and the first log entry never creates a bucket.
+/// Sentinel id that matches no bucket. Ids are log indexes, and the first log entry never creates a
+/// bucket.
 const NO_BUCKET: BucketId = BucketId(0);
 
-/// Maximum number of buckets in one list, as in S3.
+/// Maximum number of buckets per listing, as in S3.
 pub(super) const MAX_BUCKETS: usize = 10_000;

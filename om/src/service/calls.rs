@@ -169,7 +169,7 @@ pub(super) fn unauthorized<R: Refusal>(error: ReadError<Denied>) -> ReadError<R>
 }
 
 impl OmService {
-    /// Returns the identity of the requester, if its credential is still valid.
+    /// Resolves the requester's identity, provided that its credential is still valid.
     pub(super) fn identity<R: Refusal>(
         &self,
         tables: &dyn ReadTables,
@@ -184,7 +184,7 @@ impl OmService {
         Ok(identity)
     }
 
-    /// Checks that the requester is an administrator of the cluster.
+    /// Checks that the requester is a cluster administrator.
     pub(super) async fn require_admin<R: Refusal>(
         &self,
         cx: &CallContext,
@@ -266,7 +266,7 @@ impl OmService {
     }
 }
 
-/// Returns the properties of the request that policies can check.
+/// Extracts the request properties that policy conditions are evaluated against.
 pub(super) fn properties(by: &api::Requester, now: Timestamp) -> RequestProperties<'_> {
     let Some(context) = by.context() else {
         return RequestProperties { now, ..RequestProperties::default() };
@@ -292,7 +292,7 @@ pub(super) fn properties(by: &api::Requester, now: Timestamp) -> RequestProperti
     }
 }
 
-/// Finds the bucket that a request names.
+/// Looks up the request's target bucket.
 pub(super) fn find_bucket(
     tables: &dyn ReadTables,
     path: &BucketPath,

@@ -1,4 +1,4 @@
-//! Copies an object without copying its bytes: both objects refer to the same blocks.
+//! Metadata-only object copies: the copy shares the source's blocks.
 
 use om_access::{Action, AuthzContext, Target};
 use om_api as api;
@@ -149,8 +149,7 @@ impl OmService {
     }
 }
 
-/// Checks the permissions for copying tags: reading the tags of the source, and writing tags to the
-/// copy.
+/// Authorizes reading the source's tags and writing tags to the copy.
 fn allow_tags(
     entry: &BucketAccess<'_>,
     source: &Source<'_>,

@@ -1,5 +1,5 @@
 //! Delegation tokens. A job uses a token to act on behalf of the user who requested it. The user
-//! names a renewer, which can extend the token up to its maximum lifetime.
+//! designates a renewer, which can extend the token up to its maximum lifetime.
 //!
 //! A token is a temporary credential like any other, so every client can sign with it. It becomes
 //! invalid if it is not renewed in time, if its owner or renewer cancels it, or if the key that
@@ -181,7 +181,7 @@ impl OmService {
     }
 
     /// Lists the tokens that the requester may see. A user sees only their own tokens, the root
-    /// user of an account sees all tokens of the account, and an administrator can name any
+    /// user of an account sees all tokens of the account, and an administrator can query any
     /// account.
     fn tokens(
         &self,
@@ -226,8 +226,8 @@ impl OmService {
         administer(identity, AdminAction::Administer, None, &properties).is_ok()
     }
 
-    /// Returns the account that the request names, or `None` if it names none. Only the root user
-    /// of an administrator's account may name another account.
+    /// Returns the account specified in the request, if any. Only the root user of an administrator
+    /// account may specify another account.
     fn named_account_of_token(
         &self,
         tables: &dyn ReadTables,

@@ -1,4 +1,4 @@
-//! Deletes one or many objects.
+//! Single-object and batch deletes.
 
 use om_access::{Action, Authorizer, Denied, Identity, Target};
 use om_api as api;
@@ -59,8 +59,8 @@ impl OmService {
                 Ok((entry.bucket.id, entry.identity.user_id().cloned(), entry.origin(&cx), limit))
             })
             .await?;
-        // Deleting a named version is permanent. Use the lower bound of the current time, so that
-        // the version's object lock cannot expire too early.
+        // Deleting a specific version is permanent. Use the lower bound of the current time, so
+        // that the version's object lock cannot expire too early.
         let now =
             if deletion.version.is_some() { self.clock.certain() } else { self.clock.stamp() };
         let is_recursive = deletion.recursive;
@@ -72,7 +72,7 @@ impl OmService {
         deleted.map_err(|error| error.map_rejection(IntoApi::into_api))
     }
 
-    /// Checks the permission for each key, and deletes all permitted keys with one log entry.
+    /// Authorizes each key separately, then deletes the permitted keys in a single log entry.
     ///
     /// An empty list deletes nothing. The gateway sends an empty list before it reads the client's
     /// list, to find out whether the bucket exists and whether an anonymous client may delete
@@ -160,7 +160,7 @@ impl OmService {
     }
 }
 
-/// Returns the action to authorize. Deleting a named version is permanent, and needs its own
+/// Returns the action to authorize. Deleting a specific version is permanent, and needs its own
 /// permission.
 fn action(deletion: &api::KeyDeletion) -> Action {
     if deletion.version.is_some() { Action::DeleteObjectVersion } else { Action::DeleteObject }

@@ -1,4 +1,4 @@
-//! Creates and changes identities until they match the configuration.
+//! Reconciles identities with the configuration.
 
 use om_api as api;
 use om_core::iam::{
@@ -19,10 +19,9 @@ use crate::convert::IntoCore;
 type Rejected = api::EnsureIdentitiesRejected;
 
 impl OmService {
-    /// Makes the necessary changes, each with its own log entry, and returns how many it made. If a
-    /// change is rejected, further changes to the same user, group, role or policy are skipped, but
-    /// all others are made. This way, a change made by the account's own users cannot block the
-    /// rest of the configuration.
+    /// Applies the necessary changes, one per log entry, and returns how many were applied. A
+    /// rejection skips the remaining changes for that user, group, role or policy only, so that
+    /// edits by the account's own users cannot block the rest of the configuration.
     pub(super) async fn ensure_identities(
         &self,
         cx: CallContext,

@@ -42,7 +42,7 @@ pub(super) enum ResolvedEncryption {
     Customer { salt: Salt, check: KeyCheck },
 }
 
-/// Encryption of the bytes of one write: the settings to record in the log, and the key that the
+/// Encryption state for a single write: the settings to record in the log, and the key that the
 /// gateway needs.
 pub(super) struct Sealing {
     pub(super) noted: SessionEncryption,
@@ -69,8 +69,8 @@ pub(super) fn named<R: EncryptionRefusal>(identity: &Identity) -> Result<(), Rea
 }
 
 impl OmService {
-    /// Returns the encryption that the request asks for, or else the bucket's default, if there is
-    /// one. The write must already have been authorized.
+    /// Returns the requested encryption, falling back to the bucket's default. The write must
+    /// already be authorized.
     pub(super) fn wanted_encryption<R: EncryptionRefusal>(
         &self,
         tables: &dyn ReadTables,
@@ -115,7 +115,7 @@ impl OmService {
         Ok(Some(ResolvedEncryption::Kms(KmsEncryption { key, context, bucket_key })))
     }
 
-    /// Creates the encryption of a new object or upload, with its data key.
+    /// Sets up encryption for a new object or upload, including its data key.
     pub(super) async fn new_encryption<R: EncryptionRefusal>(
         &self,
         wanted: Option<ResolvedEncryption>,
@@ -162,9 +162,8 @@ impl OmService {
         }))
     }
 
-    /// Creates the encryption of a part, or of bytes that are appended to an object. It combines
-    /// the existing data key with a new salt, so a part that is uploaded again is encrypted
-    /// differently.
+    /// Sets up encryption for a part or an append. The existing data key is combined with a fresh
+    /// salt, so re-uploading a part yields different ciphertext.
     pub(super) async fn stream_sealing<R: EncryptionRefusal>(
         &self,
         whole: Option<Encryption>,
@@ -196,8 +195,8 @@ impl OmService {
         }
     }
 
-    /// Returns the encryption of a copy. Fails if its KMS key cannot be used, even if the copy will
-    /// share its source's bytes.
+    /// Resolves the encryption settings for a copy. Fails if its KMS key cannot be used, even if
+    /// the copy will share its source's bytes.
     pub(super) async fn copy_encryption<R: EncryptionRefusal>(
         &self,
         wanted: Option<ResolvedEncryption>,
@@ -230,7 +229,7 @@ fn key_failed<R: EncryptionRefusal>(error: KeyServiceError, key: &KmsKeyId) -> C
     }
 }
 
-/// Decryption parameters that a reader of an encrypted object needs.
+/// Parameters needed to decrypt an object on read.
 pub(super) struct Opening {
     encryption: Encryption,
     stored: Span,

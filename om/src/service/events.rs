@@ -1,4 +1,5 @@
-//! Records the origin of a change for its events, and shows administrators the undelivered events.
+//! Attributes events to the request that caused them, and lists undelivered events for
+//! administrators.
 
 use bucket_config::NotificationConfiguration;
 use bucket_config::notification::NotificationTarget;
@@ -34,8 +35,8 @@ impl BucketAccess<'_> {
 }
 
 impl OmService {
-    /// Checks that the configuration of a bucket names only destinations that an administrator has
-    /// defined.
+    /// Checks that a bucket's notification configuration references only administrator-defined
+    /// destinations.
     pub(super) fn check_destinations(
         &self,
         configuration: &NotificationConfiguration,

@@ -28,13 +28,12 @@ pub(super) fn refuse(code: IamErrorCode, message: impl Into<String>) -> ReadErro
     ReadError::Rejected(Rejected::Error(IamError::new(code, message)))
 }
 
-/// Generates an id as in AWS: a four-letter prefix for its type, followed by sixteen random
-/// characters.
+/// Generates an AWS-style id: a four-letter type prefix, followed by sixteen random characters.
 pub(super) fn new_id(entropy: &dyn Entropy, prefix: &str) -> String {
     format!("{prefix}{}", letters(entropy, crate::secrets::ACCESS_KEY_LETTERS, 16))
 }
 
-/// An authorized call, and the account that it affects.
+/// An authorized call and its target account.
 struct Allowed {
     account: UserRow,
     call: Call,
@@ -196,9 +195,9 @@ impl OmService {
     /// Returns the other account that the call affects, or `None` if it affects the requester's own
     /// account. The `bool` is `true` if the call affects the account itself, not one of its users.
     ///
-    /// Administrators name the account in `AccountId`. To select the account itself, they also pass
-    /// its id as `UserName`. If the configuration allows it, the id in `UserName` is enough, as in
-    /// Ceph.
+    /// Administrators specify the account in `AccountId`. To select the account itself, they also
+    /// pass its id as `UserName`. If the configuration allows it, the id in `UserName` is enough,
+    /// as in Ceph.
     fn named_account(
         &self,
         tables: &dyn ReadTables,
@@ -251,7 +250,7 @@ pub(super) fn check_parameters(parameters: &[(String, String)]) -> Result<(), Re
     }
 }
 
-/// Returns the values of IAM's own condition keys that the call contains.
+/// Extracts the IAM-specific condition keys and their values from the request.
 fn conditions(query: Query<'_>) -> Vec<(String, Vec<String>)> {
     const KEYS: [(&str, &str); 2] =
         [("iam:PolicyARN", "PolicyArn"), ("iam:PermissionsBoundary", "PermissionsBoundary")];

@@ -73,7 +73,7 @@ struct Owner {
     volume: Option<VolumeName>,
 }
 
-/// An encrypted secret from the row of any type of credential.
+/// An encrypted secret, independent of the credential type that stores it.
 struct SealedSecret {
     account: UserId,
     bytes: Vec<u8>,
@@ -214,7 +214,8 @@ impl OmService {
         self.require_admin(&cx, &by).await
     }
 
-    /// Returns the user whose secret the request accesses, if the requester may manage it.
+    /// Returns the user whose secret the request targets, provided that the requester may manage
+    /// that secret.
     async fn secret_owner(
         &self,
         cx: &CallContext,

@@ -1,4 +1,4 @@
-//! Lets administrators manage the keys of the built-in KMS.
+//! Administrative key management for the built-in KMS.
 
 use om_access::AdminAction;
 use om_api as api;

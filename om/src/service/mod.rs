@@ -118,7 +118,7 @@ pub struct OmService {
     key_uses: Arc<KeyUses>,
     /// Reasons for recently refused requests. Only administrators can see them.
     refusals: Arc<RecentRequests<api::Explanation>>,
-    /// Configured items that this member could not create at the last attempt.
+    /// Configured items that this member failed to create on its last attempt.
     pending_config: Mutex<Vec<String>>,
     failed_reads: Mutex<reads::FailedReads>,
     oidc: Oidc,

@@ -16,10 +16,10 @@ use crate::background::Lifecycle;
 use crate::convert::{IntoApi, IntoCore};
 use crate::moves::{Move, MoveInProgress};
 
-/// Name of the caller in the tokens for blocks that are moved.
+/// Caller name recorded in the block tokens issued for moves.
 const CALLER: &str = "lifecycle";
 
-/// Interval at which an idle gateway asks for work.
+/// Polling interval for idle gateways.
 const ASK_AGAIN: Millis = Millis(10_000);
 
 /// Returns the version to move and its bucket, or `None` if the move is no longer needed.
@@ -38,7 +38,7 @@ fn found(
     Ok(row.map(|row| (bucket, row)))
 }
 
-/// Returns the stored pieces of an object from a given byte onwards, and the object's stored
+/// Returns the stored pieces of an object starting at offset `from`, and the object's stored
 /// length.
 fn pieces_from(row: &KeyRow, from: u64) -> (Vec<PlacedPiece>, u64) {
     let length = row.body.pieces.iter().map(|piece| piece.length).sum();

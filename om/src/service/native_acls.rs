@@ -1,5 +1,5 @@
-//! Reads and sets Ozone's native ACLs of a volume, a bucket, a prefix (a name that ends in a slash)
-//! or a key.
+//! Gets and sets Ozone native ACLs on volumes, buckets, prefixes (names ending in a slash) and
+//! keys.
 //!
 //! Users who may set the bucket's policy may also set these ACLs, because an ACL cannot grant more
 //! than the policy could. Users who have WRITE_ACL on a resource may also set its ACL. If an object
@@ -74,7 +74,7 @@ enum AclRequest {
 struct AuthorizedAcl {
     on: NativeTarget,
     acl: NativeAcl,
-    /// Account in which the names of grantees are looked up first.
+    /// Account searched first when resolving grantee names.
     account: UserRow,
     takes_public: bool,
 }

@@ -1,4 +1,4 @@
-//! Reads objects: their properties, and the locations of their bytes.
+//! Object reads: looks up metadata and block locations.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -21,8 +21,8 @@ use super::calls::{ReadError, denied};
 use super::encryption::Opening;
 use crate::convert::IntoApi;
 
-/// Maximum number of blocks that one reply can locate, enough for 16 GiB. For a longer read, the
-/// gateway requests the next blocks later.
+/// Maximum number of block locations per reply, enough for 16 GiB. For longer reads, the gateway
+/// fetches the rest as it goes.
 pub(super) const MAX_PIECES: usize = 128;
 
 /// Result of looking up an object for a read.
@@ -37,8 +37,7 @@ struct LookupResult {
     caller: String,
 }
 
-/// Number of reads that failed because no replica returned the bytes. The count restarts after an
-/// hour without failures.
+/// Counts reads that no replica could serve. Resets after an hour without failures.
 #[derive(Debug, Default)]
 pub(super) struct FailedReads {
     count: u64,
@@ -54,7 +53,7 @@ impl FailedReads {
         *self = Self { count: before + 1, last: Some((Instant::now(), object)) };
     }
 
-    /// Returns the number of failed reads, and the object of the last one.
+    /// Returns the number of failed reads and the most recently affected object.
     pub(super) fn recent(&self) -> (u64, Option<String>) {
         let last = self.last.as_ref().filter(|(at, _)| at.elapsed() < FAILED_READS_SHOWN);
         last.map_or((0, None), |(_, object)| (self.count, Some(object.clone())))

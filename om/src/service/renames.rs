@@ -36,8 +36,8 @@ impl OmService {
                 let entry = self.open::<Rejected>(tables, &request.by, &request.bucket)?;
                 let limit =
                     entry.allow_replacing::<Rejected>(tables, Action::PutObject, &request.key)?;
-                // The command names the source's object in `authorized`, so it needs no
-                // `ReplaceLimit` for the source.
+                // The command pins the source object in `authorized`, so it needs no `ReplaceLimit`
+                // for the source.
                 let of_source = entry.allow_replacing::<Rejected>(
                     tables,
                     Action::DeleteObject,

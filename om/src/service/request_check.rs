@@ -8,8 +8,8 @@ pub(super) trait RequestCheck {
     /// Returns the requester; `None` if only the caller's certificate authorizes the request.
     fn by(&self) -> Option<&api::Requester>;
 
-    /// Whether the request is part of writing an object. The log delivery service may make only
-    /// such requests.
+    /// Whether the request is part of writing an object. These are the only requests that the log
+    /// delivery service may make.
     const WRITES: bool = false;
 }
 

@@ -1,4 +1,4 @@
-//! The list of the cluster's live processes, which the server provides.
+//! Lists the cluster's live processes, using a directory supplied by the server.
 
 use std::sync::Arc;
 

@@ -44,7 +44,7 @@ pub(super) struct Session {
     pub(super) parent: Option<(AccessKeyId, u64)>,
     /// Set if the session is a delegation token.
     pub(super) delegated: Option<Delegated>,
-    /// Additional fields of the response, besides the credential.
+    /// Extra response fields, returned alongside the credential.
     pub(super) response_fields: IamValue,
 }
 
@@ -181,7 +181,7 @@ impl OmService {
         let (account, holder) =
             holder_of(tables, &identity)?.ok_or_else(|| denied(Denied::AccessDenied))?;
         refuse_device(query)?;
-        // Sessions of a root user are shorter, as in AWS.
+        // Root user sessions are shorter, as in AWS.
         let (usual, longest) = match holder {
             CredentialHolder::Root => (3_600, 3_600),
             CredentialHolder::User { .. } | CredentialHolder::Role { .. } => {
@@ -266,7 +266,7 @@ impl RoleRequest {
         if !(2..=64).contains(&name.len()) || !name.bytes().all(is_legal) {
             return Err(refuse(
                 IamErrorCode::ValidationError,
-                "RoleSessionName: 2 to 64 letters, digits or any of _+=,.@-",
+                "RoleSessionName: must be 2 to 64 letters, digits or any of _+=,.@-",
             ));
         }
         // For a missing role, return the same error as for a role that the caller may not assume.
@@ -413,7 +413,7 @@ fn session_policies(
         if text.len() > MAX_POLICY_TEXT {
             return Err(refuse(
                 IamErrorCode::PackedPolicyTooLarge,
-                format!("Policy: at most {MAX_POLICY_TEXT} bytes"),
+                format!("Policy: must be at most {MAX_POLICY_TEXT} bytes"),
             ));
         }
         Policy::parse(text, PolicyKind::Identity)
@@ -427,7 +427,7 @@ fn session_policies(
     if arns.len() > MAX_SESSION_POLICIES {
         return Err(refuse(
             IamErrorCode::ValidationError,
-            format!("PolicyArns: at most {MAX_SESSION_POLICIES}"),
+            format!("PolicyArns: at most {MAX_SESSION_POLICIES} are allowed"),
         ));
     }
     if arns.is_empty() {
@@ -469,7 +469,7 @@ impl OmService {
                 let unknown = || {
                     refuse(
                         IamErrorCode::InvalidIdentityToken,
-                        "the issuer of the token is not a provider in the role's account",
+                        "the token's issuer is not a registered provider in the role's account",
                     )
                 };
                 let provider = provider.ok_or_else(unknown)?;

@@ -324,8 +324,9 @@ impl OmService {
                     UploadLookup::Open(_) => {
                         entry.allow_replacing(tables, Action::PutObject, &request.key)?
                     }
-                    // In these cases, the command writes nothing. It may replay the reply to the
-                    // original completion.
+                    // An append requires permission to write the key and, if the object exists, to
+                    // read it. Without the read check, a client could discover the object's size by
+                    // probing offsets.
                     UploadLookup::Completed(_) | UploadLookup::Nothing => None,
                 };
                 if request.condition.probes() {

@@ -1,4 +1,4 @@
-//! Versioning of buckets, and the locks and tags of individual versions.
+//! Bucket versioning, and per-version locks and tags.
 
 use om_access::{Action, Target};
 use om_api as api;
@@ -22,7 +22,7 @@ pub(super) fn granted(asked: Bypass, may: impl FnOnce(Action) -> bool) -> Bypass
     }
 }
 
-/// Adds the values from the request body that policies can check.
+/// Exposes values from the request body to policy conditions.
 fn describe<'r>(change: &'r api::VersionChange, entry: &mut BucketAccess<'r>) {
     match change {
         api::VersionChange::Tags(tags) => {

@@ -1,4 +1,4 @@
-//! Volumes, and quotas of volumes and buckets.
+//! Volume management, and volume and bucket quotas.
 //!
 //! Cluster administrators manage volumes. The owner of a volume sees all its buckets and
 //! distributes its quota among them. Accounts whose buckets are created in the volume see only the
@@ -20,13 +20,13 @@ use crate::convert::IntoApi;
 
 type Rejected = api::VolumeRejected;
 
-/// Owner id shown for volumes without an owner. No account can have it.
+/// Reserved owner id, shown for volumes that have no owner.
 const SYSTEM: &str = "system";
 
-/// Maximum number of volumes in one list.
+/// Maximum number of volumes per listing.
 const MAX_VOLUMES: usize = 1_000;
 
-/// Rights of a requester in a volume.
+/// A requester's access level in a volume.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Access {
     None,

@@ -40,8 +40,8 @@ macro_rules! refusals {
 
 refusals!(OpenKeyRejected, CopyRejected, CreateUploadRejected);
 
-/// Maximum number of blocks in one reply. A writer requests more blocks as it continues, so a
-/// client cannot reserve many blocks by declaring a large size.
+/// Maximum number of blocks in one reply. A writer requests more blocks as it goes, so a client
+/// cannot reserve many blocks by declaring a large size.
 const MAX_BLOCKS: u32 = 8;
 
 /// Storage class and encryption of the bytes to be written.
@@ -139,8 +139,8 @@ impl OmService {
             .read(cx.deadline, |tables| {
                 let entry = self.open::<Rejected>(tables, &request.by, &request.bucket)?;
                 entry.allow_write_if(tables, &request.key, &request.condition)?;
-                // Refuse an invalid ACL before the client sends the bytes. The ACL itself is
-                // created at the commit.
+                // Reject an invalid ACL before the client uploads any data. The ACL itself is
+                // created at commit time.
                 entry.new_object_access::<Rejected>(tables)?;
                 let needed_acl = entry.needed_acl(Action::PutObject, Target::Key(&request.key));
                 let BucketAccess { identity, bucket, .. } = entry;
@@ -418,8 +418,8 @@ impl OmService {
         api::KeyCommitted { ends: row.and_then(|row| rules.end_of_object(key, &row)), ..committed }
     }
 
-    /// Returns the time of a commit. It is never earlier than the start of the session, even if the
-    /// clock of a new leader is behind.
+    /// Returns the commit timestamp. It never precedes the start of the session, even if a new
+    /// leader's clock is behind.
     pub(super) fn now_after(&self, opened: Timestamp) -> Timestamp {
         self.clock.stamp().max(opened)
     }

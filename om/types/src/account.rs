@@ -3,7 +3,7 @@
 use minicbor::{Decode, Encode};
 use types::IamError;
 
-/// Resources that prevent the deletion of an account.
+/// Resources that block account deletion.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, thiserror::Error)]
 pub enum AccountResource {
     #[n(0)]
@@ -24,9 +24,9 @@ pub enum AccountResource {
     #[n(5)]
     #[error("identity providers")]
     Providers,
-    /// The account owns a volume that contains buckets of other accounts.
+    /// The account owns a volume that contains other accounts' buckets.
     #[n(6)]
-    #[error("a volume that contains buckets of other accounts")]
+    #[error("a volume that contains other accounts' buckets")]
     Volume,
     /// The account owns volumes besides the one that contains its buckets.
     #[n(7)]
@@ -74,7 +74,7 @@ pub struct DesiredRole {
     pub permissions: DesiredPolicies,
     #[n(3)]
     pub boundary: Option<String>,
-    /// Maximum duration of a session, in seconds.
+    /// Maximum session duration in seconds.
     #[n(4)]
     pub max_session: Option<u32>,
 }

@@ -1,4 +1,4 @@
-//! Settings of buckets.
+//! Bucket settings.
 
 use bucket_config::tagging::TagChange;
 use bucket_config::{BucketDocument, ConfigKind};
@@ -44,7 +44,7 @@ pub enum ConfigChange {
 }
 
 impl ConfigChange {
-    /// Returns the kind of the document that changes.
+    /// Returns the kind of document being changed.
     pub fn kind(&self) -> ConfigKind {
         match self {
             Self::Put(document) => document.kind(),

@@ -1,4 +1,4 @@
-//! Conditions on writes, on reads and on the source of a copy.
+//! Preconditions for writes, reads and copy sources.
 
 use minicbor::{Decode, Encode};
 use types::{ETag, Precondition, Timestamp};
@@ -56,7 +56,7 @@ impl WriteCondition {
     }
 }
 
-/// Conditions on a read or on the source of a copy.
+/// Preconditions for a read or a copy source.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
 pub struct ReadConditions {
     /// The ETag must be one of these. An empty list means `*`, which every object matches.

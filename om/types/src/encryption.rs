@@ -32,7 +32,7 @@ impl fmt::Debug for KmsKeyId {
     }
 }
 
-/// Parameters of SSE-KMS.
+/// SSE-KMS parameters.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct KmsEncryption {
     #[n(0)]

@@ -1,4 +1,4 @@
-//! Identity of the requester, and the reasons why a request is denied.
+//! Requester identity and denial reasons.
 
 use std::fmt;
 

@@ -3,7 +3,7 @@
 use minicbor::{Decode, Encode};
 use types::{ObjectKey, VersionId};
 
-/// Start of a page of keys.
+/// Start position for a key listing.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub enum ListStart {
     #[n(0)]
@@ -14,12 +14,12 @@ pub enum ListStart {
     #[n(1)]
     After(#[n(0)] String),
     /// The page starts at the first key that is not less than this string. This is used for
-    /// follow-up pages.
+    /// continuation pages.
     #[n(2)]
     At(#[n(0)] String),
 }
 
-/// Start of a page of versions.
+/// Start position for a version listing.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub enum VersionStart {
     #[n(0)]

@@ -50,12 +50,12 @@ pub struct BucketItem {
     pub quota: Quota,
 }
 
-/// Current object of a key, or a directory of a file system bucket.
+/// A key's current object, or a directory in a file system bucket.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct KeyItem {
     #[n(0)]
     pub at: KeyPlace,
-    /// Id of the object. The files and subdirectories of a directory refer to its id as `parent`.
+    /// Object id. A directory's children refer to it as their `parent`.
     #[n(1)]
     pub object: ObjectId,
     #[n(2)]
@@ -78,11 +78,11 @@ pub struct KeyItem {
 pub struct KeyPlace {
     #[n(0)]
     pub bucket: BucketId,
-    /// Parent directory. The root has the id 0. `None` in buckets with flat keys.
+    /// Parent directory id (0 for the root). `None` in flat buckets.
     #[n(1)]
     pub parent: Option<ObjectId>,
-    /// The whole key in a bucket with flat keys, otherwise the last part of the path. The name of a
-    /// directory ends with a slash.
+    /// The full key in a flat bucket, otherwise the last path component. Directory names end with a
+    /// slash.
     #[n(2)]
     pub name: String,
 }

@@ -30,8 +30,8 @@ pub enum SystemHeader {
 
 /// Attributes that a client sets on an object.
 ///
-/// This type is used in requests, log commands, the rows of uploads and objects, and replies. To
-/// add an attribute, add an `Option` field here and follow the recipe in `docs/hacking.md`.
+/// This type is used in requests, log commands, upload and object rows, and replies. To add an
+/// attribute, add an `Option` field here and follow the recipe in `docs/hacking.md`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
 pub struct ObjectAttributes {
     #[n(0)]
@@ -54,7 +54,7 @@ pub enum CopyAttributes {
 }
 
 impl CopyAttributes {
-    /// Returns the attributes of the copy. `tags` replace the tags of the source.
+    /// Returns the copy's attributes. `tags` overrides the source's tags.
     ///
     /// A copy never inherits the website redirect of its source. If the request keeps the source's
     /// other attributes, `website_redirect` sets the redirect. If the request replaces the
@@ -134,7 +134,7 @@ pub struct KeyDeletion {
     #[n(2)]
     pub condition: WriteCondition,
     /// Modification time that the version must have. Only whole seconds are compared, because
-    /// responses do not contain fractions.
+    /// responses omit fractional seconds.
     #[n(3)]
     pub if_modified: Option<Timestamp>,
     #[n(4)]
@@ -143,7 +143,7 @@ pub struct KeyDeletion {
     #[n(5)]
     #[cbor(skip_if = "is_no_bypass")]
     pub bypass: Bypass,
-    /// Whether to delete a directory of a file system bucket together with its contents. Otherwise,
+    /// Whether to delete a directory in a file system bucket together with its contents. Otherwise,
     /// a directory must be empty. This has no effect on other objects.
     #[n(6)]
     #[cbor(skip_if = "is_false")]

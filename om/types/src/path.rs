@@ -11,7 +11,7 @@ pub enum PathConflict {
     #[n(0)]
     #[error("the key names a directory, which cannot have content")]
     IsDirectory,
-    /// One of the parent directories in the key is a file.
+    /// An ancestor in the key's path is a file.
     #[n(1)]
     #[error("a parent directory in the key is a file")]
     BelowFile,
@@ -29,10 +29,10 @@ pub enum PathConflict {
     IntoItself,
     /// The parent of the destination directory does not exist.
     #[n(5)]
-    #[error("the parent directory of the new name does not exist")]
+    #[error("the destination's parent directory does not exist")]
     ParentMissing,
-    /// The key of an object in the renamed directory could become longer than allowed.
+    /// The rename could push a key inside the directory over the length limit.
     #[n(6)]
-    #[error("the new name makes keys in the directory too long")]
+    #[error("the rename would make keys in the directory too long")]
     TooLong,
 }

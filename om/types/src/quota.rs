@@ -1,4 +1,4 @@
-//! Quotas and usage of volumes and buckets.
+//! Volume and bucket quotas and usage.
 
 use minicbor::{Decode, Encode};
 
@@ -14,8 +14,7 @@ pub struct Quota {
 /// Storage used by a volume or bucket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Encode, Decode)]
 pub struct Usage {
-    /// Total size of all versions and of the parts of unfinished uploads, before encryption and
-    /// replication.
+    /// Total size of all versions and in-progress upload parts, before encryption and replication.
     #[n(0)]
     pub bytes: u64,
     /// Number of versions. Delete markers do not count.
@@ -23,7 +22,7 @@ pub struct Usage {
     pub objects: u64,
 }
 
-/// Resource that has a quota.
+/// Resource that a quota applies to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, thiserror::Error)]
 #[cbor(index_only)]
 pub enum QuotaScope {

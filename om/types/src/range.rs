@@ -1,8 +1,8 @@
-//! Ranges of an object's bytes.
+//! Object byte ranges.
 
 use minicbor::{Decode, Encode};
 
-/// A half-open span of an object's bytes.
+/// A half-open byte range within an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Span {
     pub start: u64,
@@ -15,7 +15,7 @@ impl Span {
     }
 }
 
-/// A byte range that a client requests, before the size of the object is known.
+/// A client-requested byte range, not yet resolved against the object size.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 pub enum ByteRange {
     /// First and last byte, both inclusive.
@@ -29,8 +29,7 @@ pub enum ByteRange {
 }
 
 impl ByteRange {
-    /// Returns the part of the range that lies within an object of `size` bytes, or `None` if the
-    /// object has none of these bytes.
+    /// Clamps the range to an object of `size` bytes. Returns `None` if they do not overlap.
     pub fn within(self, size: u64) -> Option<Span> {
         let (start, end) = match self {
             Self::Span(first, last) if first <= last => (first, last.saturating_add(1).min(size)),

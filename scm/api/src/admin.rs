@@ -1,4 +1,4 @@
-//! State of the SCM for administrators.
+//! SCM status for administrators.
 
 use minicbor::{Decode, Encode};
 use types::{ContainerId, DatanodeId, Endpoint, MemberId, PipelineId, Replication, Timestamp};
@@ -44,7 +44,7 @@ pub enum PipelineState {
     Allocated,
     #[n(1)]
     Open,
-    /// Takes no new containers; its containers are being closed.
+    /// Accepts no new containers; its containers are being closed.
     #[n(2)]
     Closing,
 }
@@ -154,7 +154,7 @@ pub struct ScmOverview {
     #[n(10)]
     #[cbor(default)]
     pub damaged_blocks: u64,
-    /// Blocks that no replica can provide intact. Reads of their objects fail.
+    /// Blocks with no intact replica. Reads of the affected objects fail.
     #[n(11)]
     #[cbor(default)]
     pub lost_blocks: u64,
@@ -173,7 +173,7 @@ pub struct ScmOverview {
 pub struct DatanodeClock {
     #[n(0)]
     pub name: String,
-    /// Number of milliseconds by which the clock is ahead; negative if the clock is behind.
+    /// Clock skew in milliseconds: positive if the clock is ahead, negative if it is behind.
     #[n(1)]
     pub ahead_ms: i64,
 }

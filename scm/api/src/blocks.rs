@@ -14,7 +14,7 @@ pub struct LeaseBlocks {
     pub exclude: Vec<PipelineId>,
 }
 
-/// Consecutive block ids, leased to one caller only.
+/// A range of consecutive block ids, leased exclusively to one caller.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct BlockRange {
     #[n(0)]
@@ -66,7 +66,7 @@ pub struct LocateContainers {
 
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct ContainerLocations {
-    /// Locations in the order of the request. An unknown container has no replicas.
+    /// Locations in request order. An unknown container has no replicas.
     #[n(0)]
     pub locations: Vec<ContainerLocation>,
 }
@@ -78,7 +78,7 @@ pub struct ContainerLocation {
     /// Pipeline that is still writing to the container.
     #[n(1)]
     pub pipeline: Option<PipelineId>,
-    /// Readable replicas, those on live datanodes first.
+    /// Readable replicas, with those on live datanodes listed first.
     #[n(2)]
     pub replicas: Vec<Replica>,
 }

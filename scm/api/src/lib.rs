@@ -1,4 +1,4 @@
-//! Interface of the Storage Container Manager (SCM) for other roles.
+//! RPC interface of the Storage Container Manager (SCM).
 //!
 //! Datanodes register and send heartbeats. The replies contain commands for them ([`Order`]). The
 //! OM leases blocks in batches, locates containers, and reports blocks to delete. Both also receive

@@ -8,17 +8,16 @@ use crate::token::TokenKeys;
 /// Registration that a datanode sends at every startup.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct RegisterDatanode {
-    /// Id that the datanode already has. `None` if its disks are empty: a wiped datanode gets a new
-    /// id.
+    /// The datanode's existing id. `None` if its disks are empty: a wiped datanode gets a new id.
     #[n(0)]
     pub id: Option<DatanodeId>,
-    /// Name of the datanode in the configuration, for display.
+    /// The datanode's configured name, for display.
     #[n(1)]
     pub name: String,
     /// Endpoint for reading and writing blocks.
     #[n(2)]
     pub data_endpoint: Endpoint,
-    /// Endpoint of the Raft members of its pipelines.
+    /// Endpoint for pipeline Raft traffic.
     #[n(3)]
     pub rpc_endpoint: Endpoint,
     #[n(4)]
@@ -178,7 +177,7 @@ pub enum HeartbeatRejected {
     #[n(0)]
     #[error("datanode is not registered with this leader")]
     NotRegistered,
-    /// The datanode was retired, and its data has been replicated to others.
+    /// The datanode was retired, and its data has been replicated to other datanodes.
     #[n(1)]
     #[error("this datanode was retired")]
     Retired,
@@ -227,8 +226,8 @@ pub enum Order {
         #[n(1)]
         pipeline: Option<PipelineId>,
     },
-    /// Copy the container from one of these sources. If there is a replica already, fetch only the
-    /// blocks that are missing or damaged in it.
+    /// Copy the container from one of these sources. If a local replica already exists, fetch only
+    /// its missing or damaged blocks.
     #[n(3)]
     ReplicateContainer {
         #[n(0)]
@@ -242,7 +241,7 @@ pub enum Order {
         #[n(0)]
         container: ContainerId,
     },
-    /// Free the space of these blocks. The datanode confirms `transaction` in `Heartbeat::deleted`.
+    /// Reclaim these blocks. The datanode acknowledges `transaction` in `Heartbeat::deleted`.
     #[n(5)]
     DeleteBlocks {
         #[n(0)]

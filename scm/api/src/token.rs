@@ -28,7 +28,7 @@ pub enum Access {
 pub enum Target {
     #[n(0)]
     Block(#[n(0)] BlockId),
-    /// A whole container, for a datanode that copies it.
+    /// A whole container, for replication between datanodes.
     #[n(1)]
     Container(#[n(0)] ContainerId),
 }

@@ -4,7 +4,7 @@
 //! The view exists only in memory, and is empty when a leader is elected. A datanode counts as
 //! healthy only after it has sent a full report. Decisions that could delete the last copy of a
 //! block wait until the view [is complete](Nodes::is_complete). Time is the uptime of this process,
-//! which never jumps or goes back, so changing the wall clock cannot make a datanode look dead.
+//! which is monotonic, so changing the wall clock cannot make a datanode look dead.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -155,7 +155,7 @@ impl ClusterView {
         Self { policy, began: now, now, datanodes: BTreeMap::new(), replicas: BTreeMap::new() }
     }
 
-    /// Advances the time. It never goes back.
+    /// Advances the view's clock monotonically.
     pub fn advance(&mut self, now: Millis) {
         self.now = self.now.max(now);
     }
@@ -164,7 +164,7 @@ impl ClusterView {
         self.now
     }
 
-    /// Records that a new process of this datanode has started. The view accepts the next heartbeat
+    /// Records that this datanode has started or restarted. The view accepts the next heartbeat
     /// with this id as the first one from that process. The datanode is not healthy until it sends
     /// a full report.
     pub fn expect(&mut self, datanode: DatanodeId) {
@@ -297,7 +297,7 @@ impl ClusterView {
         self.datanodes.get(&datanode)?.incarnation
     }
 
-    /// Returns all registered datanodes with what is known about them.
+    /// Returns all registered datanodes with their last known state.
     pub fn nodes(&self, rows: &[(DatanodeId, DatanodeRow)]) -> Nodes {
         let superseded = superseded(rows);
         let silent = ReportedState { last: self.began, ..ReportedState::default() };

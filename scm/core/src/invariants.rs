@@ -27,8 +27,8 @@ pub fn violations(tables: &dyn ReadTables) -> Result<Vec<String>, StorageFault> 
     Ok(found)
 }
 
-/// Adds a description to `found` for each violated invariant that concerns several rows. Reads all
-/// datanodes and pipelines.
+/// Checks cross-row invariants and appends any violations to `found`. Reads all datanodes and
+/// pipelines.
 pub fn check_all(tables: &dyn ReadTables, found: &mut Vec<String>) -> Result<(), StorageFault> {
     let mut registrations = BTreeSet::new();
     for (id, row) in all::<DatanodeRow>(tables)? {
@@ -45,8 +45,8 @@ pub fn check_all(tables: &dyn ReadTables, found: &mut Vec<String>) -> Result<(),
     Ok(())
 }
 
-/// Adds a description to `found` for each invariant that a row violates. Also reads the rows that
-/// this row refers to.
+/// Checks one row's invariants and appends any violations to `found`. Also reads the rows it
+/// references.
 pub fn check_row(
     tables: &dyn ReadTables,
     table: Table,

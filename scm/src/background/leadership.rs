@@ -66,9 +66,8 @@ enum BecomeLeaderError {
     Authority(String),
 }
 
-/// Waits until this member has applied the whole log, and initializes the cluster if no earlier
-/// leader has initialized it. If the cluster is already initialized, skips a range of ids before
-/// this leader assigns any.
+/// Waits until this member has applied the whole log, and initializes the cluster if necessary. If
+/// the cluster is already initialized, skips a range of ids before this leader assigns any.
 async fn become_leader(scm: &ScmService) -> Result<ClusterId, BecomeLeaderError> {
     scm.log().barrier().await?;
     if let Some(cluster) = scm.log().read(|tables| ClusterRow::read(tables))? {

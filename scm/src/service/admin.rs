@@ -1,4 +1,4 @@
-//! Calls from administrators: state of the cluster, and manual interventions.
+//! Administrative calls: cluster status and manual interventions.
 
 use std::time::Instant;
 

@@ -21,7 +21,7 @@ use crate::log::{refuse, storage_fault};
 use crate::safe_mode::update_safe_mode;
 use crate::wakeups::wake_deletions;
 
-/// Maximum number of blocks in one deletion command, which makes a log entry of about half a
+/// Maximum number of blocks per deletion command, which caps the log entry at about half a
 /// megabyte.
 const DELETED_PER_ENTRY: usize = 20_000;
 

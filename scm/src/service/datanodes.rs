@@ -144,7 +144,7 @@ fn check_claim(
     }
 }
 
-/// Returns the datanode's id if the rows already contain everything in the request.
+/// Returns the datanode's id if its stored registration already matches the request.
 fn unchanged(request: &RegisterDatanode, rows: &[(DatanodeId, DatanodeRow)]) -> Option<DatanodeId> {
     let id = request.id?;
     let (_, row) = rows.iter().find(|(known, _)| *known == id)?;

@@ -43,7 +43,7 @@ pub(crate) fn cx() -> CallContext {
     )
 }
 
-/// Process of one SCM member.
+/// A running SCM member.
 pub(crate) struct Member {
     pub(crate) scm: Arc<ScmService>,
     pub(crate) host: RaftHost,
@@ -186,7 +186,7 @@ impl Cluster {
         self.datanodes.insert(name, datanode);
     }
 
-    /// Lets time pass until the condition holds.
+    /// Advances the clock until the condition holds.
     pub(crate) async fn until(
         &mut self,
         what: &str,

@@ -141,8 +141,7 @@ fn connect(args: &FsArgs, config: &Config, service: &str) -> Result<OzoneClient,
     let clusters: &BTreeMap<String, ClusterSection> = &config.ozone.clusters;
     let (oms, ca_file) = match clusters.get(service) {
         Some(cluster) => (cluster.oms.clone(), cluster.ca_file.as_ref()),
-        // This is not the name of a configured cluster, but the address of a single server or
-        // gateway.
+        // Not a configured cluster name, so treat it as the address of a single server or gateway.
         None if service.contains(':') => (vec![service.to_owned()], None),
         None => (vec![format!("{service}:9862")], None),
     };

@@ -8,7 +8,7 @@ use gateway_core::xml::XmlReader;
 use http::{Response, StatusCode};
 use serde_json::Value;
 
-/// Region of a server that does not configure one.
+/// Region that a server uses by default.
 const DEFAULT: &str = "us-east-1";
 /// Maximum number of elements in an error response. Real ones have about ten.
 const MAX_ELEMENTS: usize = 100;
@@ -19,7 +19,7 @@ pub(crate) struct ServerRegion(OnceLock<String>);
 
 impl ServerRegion {
     /// Calls `send`, which signs a request for the given region and sends it. If the server expects
-    /// another region, calls `send` once more with that one.
+    /// another region, calls `send` again with the expected region.
     pub(crate) async fn send<E>(
         &self,
         send: impl AsyncFn(&str) -> Result<Response<Bytes>, E>,
@@ -35,8 +35,8 @@ impl ServerRegion {
     }
 }
 
-/// Returns the region that an error response names. An S3 endpoint responds with XML, and an admin
-/// listener with JSON.
+/// Extracts the expected region from an error response. An S3 endpoint responds with XML, and an
+/// admin listener with JSON.
 fn expected_region(response: &Response<Bytes>) -> Option<String> {
     if response.status() != StatusCode::BAD_REQUEST {
         return None;
@@ -96,7 +96,7 @@ mod tests {
             assert_eq!(send(&region, "eu-1", refusal), result(200, "us-east-1 eu-1"));
             // Later requests use the right region on the first attempt.
             assert_eq!(send(&region, "eu-1", refusal), result(200, "eu-1"));
-            // This server refuses even the region that it names, so the client gives up after two
+            // This server rejects even the region it asked for, so the client gives up after two
             // requests.
             assert_eq!(send(&region, "other", refusal), result(400, "eu-1 eu-1"));
         }

@@ -1,4 +1,4 @@
-//! Settings of the web console.
+//! Web console settings.
 
 use std::net::SocketAddr;
 
@@ -15,11 +15,11 @@ pub struct ConsoleSection {
     /// Host names that browsers use to open the console. IP addresses, `localhost` and
     /// `gateway.domains` always work.
     pub hosts: HostNames,
-    /// URL of the S3 endpoint in shared links; `None` means the console's host with the port of the
-    /// S3 listener.
+    /// S3 endpoint URL to use in share links. Defaults to the console's host and the S3 listener's
+    /// port.
     pub s3_url: Option<String>,
-    /// Client id of the console at the first provider of `oidc.issuers`; `None` disables signing in
-    /// with this provider.
+    /// The console's client id with the first provider in `oidc.issuers`; `None` disables OIDC
+    /// sign-in.
     pub oidc_client: Option<String>,
     /// ARN of the role that the provider's users assume.
     pub oidc_role: Option<String>,
@@ -48,8 +48,8 @@ impl<'de> Deserialize<'de> for ConsoleAddr {
     }
 }
 
-/// Host names in lowercase, from a list or from comma-separated text, as in an environment
-/// variable.
+/// Lowercase host names, parsed from a list or a comma-separated string (for environment
+/// variables).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct HostNames(pub Vec<String>);
 

@@ -12,7 +12,7 @@ use types::{BucketAddress, VolumeName};
 use super::{Config, PublicAccess, User, identities};
 use crate::read_secret;
 
-/// Id of the account of a new cluster's administrator.
+/// Account id of a new cluster's administrator.
 pub const ROOT: &str = "root";
 
 #[derive(Debug)]
@@ -22,7 +22,7 @@ pub struct DesiredState {
     pub users: Vec<EnsureUser>,
     pub buckets: Vec<DesiredBucket>,
     pub kms_keys: Vec<KmsKeyId>,
-    /// Identities inside accounts, one item per account.
+    /// IAM identities, grouped by account.
     pub identities: Vec<EnsureIdentities>,
 }
 
@@ -43,7 +43,7 @@ pub enum Reading {
 }
 
 impl Reading {
-    /// Returns a policy, which is given as JSON or as the path of a file.
+    /// Loads a policy given as inline JSON or as a file path.
     pub(super) fn text(self, what: &str, given: &str) -> Result<String, DesiredStateError> {
         if given.trim_start().starts_with('{') || self == Self::Later {
             return Ok(given.to_owned());
@@ -276,8 +276,8 @@ fn pair(access_key: &str, secret_key: &str) -> KeyPair {
     }
 }
 
-/// Checks the names of the KMS keys. The default key need not be in the list, because an
-/// administrator may have created it.
+/// Validates the KMS key names. The default key need not be in the list, because an administrator
+/// may have created it.
 fn kms_keys(config: &Config) -> Result<Vec<KmsKeyId>, DesiredStateError> {
     let check = |name: &String| {
         let key = KmsKeyId(name.clone());

@@ -1,5 +1,5 @@
-//! `[[iam.user]]`, `[[iam.group]]`, `[[iam.role]]` and `[[iam.policy]]`: identities that must exist
-//! inside accounts after startup.
+//! `[[iam.user]]`, `[[iam.group]]`, `[[iam.role]]` and `[[iam.policy]]`: IAM identities that must
+//! exist after startup.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -15,7 +15,7 @@ use super::units::Span;
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct IamSection {
-    /// Customer managed policies of the account.
+    /// Customer managed policies.
     pub policy: Vec<IamPolicy>,
     pub group: Vec<IamGroup>,
     pub user: Vec<IamUser>,
@@ -30,7 +30,7 @@ pub struct IamPolicy {
     #[serde(default)]
     pub account: Option<String>,
     pub name: String,
-    /// JSON, or the path of a file that contains it. The same applies to every policy below.
+    /// Inline JSON, or the path to a JSON file. The same applies to every policy below.
     pub document: String,
 }
 
@@ -171,7 +171,7 @@ fn named(kind: &str, name: &str) -> String {
     format!("iam.{kind} {name:?}")
 }
 
-/// Refuses a second entry with the same name, because it is unclear which of the two should apply.
+/// Rejects duplicate names, because it would be ambiguous which entry applies.
 fn once<'k>(
     what: &str,
     mut known: impl Iterator<Item = &'k str>,

@@ -96,8 +96,8 @@ const FROM_ENVIRONMENT: &[&str] = &[
 /// Variable that contains a whole configuration file, for containers without a mounted file.
 const DOCUMENT: &str = "TRIOXIDE_CONFIG_TOML";
 
-/// Variables that replace the default of a setting. The container image listens on all addresses
-/// this way. With ordinary variables, it would override the operator's file and MinIO's port.
+/// Variables that change a setting's default. The container image uses them to listen on all
+/// interfaces; ordinary variables would override the operator's file and MinIO's default port.
 const DEFAULTS: [(&str, &str); 2] = [
     ("TRIOXIDE_DEFAULT_S3_ADDR", "gateway.s3_addr"),
     ("TRIOXIDE_DEFAULT_CONSOLE_ADDR", "console.addr"),
@@ -170,8 +170,8 @@ pub(super) fn variable_of(key: &str) -> String {
     format!("TRIOXIDE_{}", key.replace('.', "_").to_uppercase())
 }
 
-/// Returns the text of the configuration file and its name for error messages. An environment
-/// variable can contain the configuration instead.
+/// Returns the configuration text, from a file or an environment variable, and the source's name
+/// for error messages.
 fn document(
     file: Option<&Path>,
     variable: Option<String>,
@@ -190,8 +190,8 @@ fn document(
     }
 }
 
-/// Sets a value from an environment variable. If the setting does not accept text, converts the
-/// text to a number or a boolean.
+/// Sets a value from an environment variable. If the setting does not accept a string, parses the
+/// value as a number or a boolean.
 fn set_from_text(table: &mut Table, key: &str, text: String) -> Result<(), toml::de::Error> {
     let scalar = match text.as_str() {
         "true" => Some(Value::Boolean(true)),
@@ -252,7 +252,7 @@ fn invalid(whence: String, error: &toml::de::Error) -> LoadError {
     LoadError::Invalid { whence, problem }
 }
 
-/// Returns the name that is most similar to `wrong`, or `None` if none of them is similar enough.
+/// Returns the closest match for `wrong`, or `None` if no name is close enough.
 fn nearest<'a>(wrong: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let (distance, name) = names.map(|name| (strsim::levenshtein(wrong, name), name)).min()?;
     (distance <= wrong.len().max(3) / 3 + 1).then_some(name)

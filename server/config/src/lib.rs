@@ -1,4 +1,4 @@
-//! The configuration file `trioxide.toml`, and what overrides it.
+//! The `trioxide.toml` configuration file and its overrides.
 //!
 //! Later sources override earlier ones: built-in defaults, the file, `TRIOXIDE_…` environment
 //! variables, flags. An unknown setting in the file is refused with a suggestion, because a
@@ -33,11 +33,11 @@ pub use variables::Notice;
 #[serde(deny_unknown_fields, default)]
 #[derive(Default)]
 pub struct Config {
-    /// Directory for all data of this process.
+    /// Data directory for this process.
     pub data: Option<PathBuf>,
     /// Refuses to start if `data` is empty, which happens when its file system is not mounted.
     pub data_must_exist: bool,
-    /// Memory that this process may use. `None` means the limit of its cgroup (usually its
+    /// Memory budget for this process. `None` means the limit of its cgroup (usually its
     /// container), or a quarter of the machine's memory.
     pub memory: Option<Size>,
     /// Name of this process in the cluster: a key of `om.nodes` or `scm.nodes`, or any name for a
@@ -74,7 +74,7 @@ pub struct Config {
     /// Settings that came from environment variables, so that errors can name the variable.
     #[serde(skip)]
     from_environment: BTreeSet<&'static str>,
-    /// Settings that the file, the environment or a flag sets. The others have their defaults.
+    /// Settings explicitly set in the file, in the environment or by a flag.
     #[serde(skip)]
     configured: BTreeSet<&'static str>,
     /// Messages about environment variables.
@@ -112,11 +112,11 @@ pub struct GatewaySection {
     pub region: String,
     /// Listener that serves buckets as websites; `None` disables it.
     pub website_addr: Option<SocketAddr>,
-    /// Domains for websites: `bucket.DOMAIN`. On the website listener, any other host is the full
-    /// name of a bucket.
+    /// Domains for websites: `bucket.DOMAIN`. On the website listener, any other host name is
+    /// treated as a bucket name.
     pub website_domains: Vec<String>,
-    /// Origins of the web pages that may use buckets without a CORS configuration. `None` allows
-    /// no page, unless the server starts with MinIO's arguments.
+    /// Allowed origins for buckets without a CORS configuration. `None` allows no origins, unless
+    /// the server is started with MinIO's arguments.
     pub cors_origins: Option<Vec<String>>,
     /// Addresses or networks of proxies whose `X-Forwarded-…` headers are trusted.
     pub trusted_proxies: Vec<String>,
@@ -131,9 +131,10 @@ pub struct GatewaySection {
     pub max_connections_per_address: Option<usize>,
     /// Time after which an idle connection is closed.
     pub keep_alive: Span,
-    /// Time after which an upload or download that makes no progress is aborted.
+    /// Timeout for stalled uploads and downloads.
     pub idle_timeout: Span,
-    /// Maximum time that access log records wait before they are written to a new log object.
+    /// Maximum time that access log records are buffered before they are written to a new log
+    /// object.
     pub access_log_roll: Span,
     /// Naming scheme for operations in access logs.
     pub access_log_names: AccessLogNames,
@@ -174,8 +175,8 @@ impl Default for GatewaySection {
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct OzoneSection {
-    /// Listener for the RPC protocol of Ozone's clients, which use it as the address of an OM.
-    /// `None` disables this listener and `data_addr`.
+    /// Listener for Ozone's client RPC protocol; clients treat it as an OM. `None` disables both
+    /// this listener and `data_addr`.
     pub rpc_addr: Option<SocketAddr>,
     /// Name of this cluster in the clients' `ozone.om.service.ids` setting. Clients renew only
     /// tokens that contain this name.
@@ -185,13 +186,12 @@ pub struct OzoneSection {
     /// Host name or address that clients use to reach `data_addr`; `None` means the address that
     /// they used to reach `rpc_addr`.
     pub data_host: Option<String>,
-    /// Certificate of `data_addr`. The protocol of `rpc_addr` has no TLS.
+    /// TLS certificate for `data_addr`. The RPC protocol on `rpc_addr` does not support TLS.
     pub tls: TlsSection,
-    /// PEM file of the certificate authority that clients must trust on `data_addr`; `None` means
-    /// `tls.cert_file`.
+    /// CA certificate (PEM) that clients must trust on `data_addr`; `None` means `tls.cert_file`.
     pub ca_file: Option<PathBuf>,
     /// Users that may connect without a token. Each user name maps to an access key, whose identity
-    /// the user gets. `*` stands for all other users. User names are not verified: anyone who
+    /// the user assumes. `*` matches all other users. User names are not verified: anyone who
     /// reaches the port can claim one of them.
     pub simple_users: BTreeMap<String, String>,
     /// Clusters that `trioxide fs` can access, by service id.
@@ -220,8 +220,7 @@ pub struct ClusterSection {
     /// Addresses (`host:port`) of the cluster's OMs, or of the gateways if it is a Trioxide
     /// cluster.
     pub oms: Vec<String>,
-    /// PEM file of the certificate authority for the cluster's data ports; `None` means connections
-    /// without TLS.
+    /// CA certificate (PEM) for the cluster's data ports; `None` disables TLS.
     #[serde(default)]
     pub ca_file: Option<PathBuf>,
 }
@@ -248,14 +247,14 @@ impl Default for AdminSection {
     }
 }
 
-/// Certificate of a listener. Set both files or neither. Changed files take effect without a
+/// A listener's TLS certificate. Set both files or neither. Changed files take effect without a
 /// restart.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct TlsSection {
     /// PEM file with the listener's certificate, followed by the intermediate certificates.
     pub cert_file: Option<PathBuf>,
-    /// PEM file with the private key, which only its owner may read.
+    /// PEM file with the private key. Must be readable only by its owner.
     pub key_file: Option<PathBuf>,
 }
 
@@ -272,8 +271,8 @@ pub struct OmSection {
     pub block_size: Size,
     /// Interval between lifecycle scans.
     pub lifecycle_every: Span,
-    /// Whether lifecycle rules also transition objects smaller than 128 KiB, in buckets that do not
-    /// configure this.
+    /// Whether lifecycle rules also transition objects smaller than 128 KiB, unless the bucket
+    /// overrides this setting.
     pub move_small_objects: bool,
     /// Length of a day for lifecycle rules, for tests; `None` means a calendar day.
     pub lifecycle_day: Option<Span>,
@@ -287,14 +286,14 @@ pub struct OmSection {
     pub token_renew_interval: Span,
     /// Maximum lifetime of a delegation token, including renewals.
     pub token_max_lifetime: Span,
-    /// Layout of new buckets whose creator does not choose one.
+    /// Default layout for new buckets.
     pub bucket_layout: BucketLayout,
-    /// Memory for the change feed, which keeps the latest changes to the namespace for other
-    /// programs. 0 disables the feed.
+    /// Memory for the change feed, which buffers recent namespace changes for external consumers. 0
+    /// disables the feed.
     pub change_feed: Size,
 }
 
-/// Layout of a bucket: flat keys as in S3, or a tree of directories.
+/// Bucket layout: flat keys as in S3, or a directory tree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum BucketLayout {
@@ -347,12 +346,12 @@ impl Default for ScmSection {
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct DatanodeSection {
-    /// Listener for the Raft members of this datanode's pipelines.
+    /// Listener for Raft traffic in this datanode's pipelines.
     pub rpc_addr: SocketAddr,
-    /// Listener for reads and writes of blocks.
+    /// Listener for block reads and writes.
     pub data_addr: SocketAddr,
-    /// Host name or address that other processes use for both listeners. `None` means the
-    /// listeners' own addresses.
+    /// Host name or address to advertise for both listeners. `None` means the listeners' own
+    /// addresses.
     pub host: Option<String>,
     /// One directory for each disk; empty means `DATA/blocks`.
     pub disks: Vec<PathBuf>,
@@ -382,7 +381,7 @@ impl Default for DatanodeSection {
 }
 
 impl DatanodeSection {
-    /// Returns the endpoint that other processes use to reach a listener of the datanode.
+    /// Returns the advertised endpoint for one of the datanode's listeners.
     pub fn endpoint(&self, listener: SocketAddr) -> Endpoint {
         let Some(host) = &self.host else { return Endpoint(listener.to_string()) };
         Endpoint(match host.parse::<IpAddr>() {
@@ -406,7 +405,7 @@ pub enum LogFormat {
 pub struct KmsSection {
     /// Keys that must exist after startup. Removing a name here does not delete the key.
     pub keys: Vec<String>,
-    /// Key for SSE-KMS requests if neither the request nor the bucket names one. `None` refuses
+    /// Key for SSE-KMS requests if neither the request nor the bucket specifies one. `None` rejects
     /// such requests.
     pub default_key: Option<String>,
 }
@@ -422,15 +421,15 @@ pub struct OidcSection {
     pub ca_files: Vec<PathBuf>,
 }
 
-/// Replication of a storage class.
+/// Replication scheme for a storage class.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ClassReplication {
     /// Stored like STANDARD.
     Default,
-    /// One copy on one datanode, which is lost with its disk.
+    /// A single replica, which is lost if its disk fails.
     One,
-    /// Three copies, written by a Raft pipeline.
+    /// Three replicas, written through a Raft pipeline.
     Three,
 }
 
@@ -450,19 +449,18 @@ pub struct NotificationSection {
     /// Time after which an undeliverable event is dead-lettered.
     #[serde(default)]
     pub give_up_after: Option<Span>,
-    /// Maximum number of waiting events. If there are more, the oldest ones are dead-lettered.
+    /// Maximum number of queued events. Beyond this limit, the oldest are dead-lettered.
     #[serde(default)]
     pub max_waiting: Option<u64>,
 }
 
-/// Retention of the Raft log. A member that needs entries that have already been removed receives a
-/// snapshot instead.
+/// Raft log retention. A member that needs purged entries receives a snapshot instead.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct RaftSection {
     /// Number of entries above which the log is compacted.
     pub log_entries: u64,
-    /// Number of entries that a compaction keeps for members that are slightly behind.
+    /// Number of entries retained after compaction, so that slightly lagging members can catch up.
     pub keep_entries: u64,
     /// Lets a leader serve reads without contacting the other members if a majority responded to it
     /// within the last 0.6 s.
@@ -542,7 +540,7 @@ pub struct Bucket {
     pub access: Option<PublicAccess>,
 }
 
-/// Access to a bucket for clients without credentials.
+/// Level of anonymous access to a bucket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum PublicAccess {
@@ -551,8 +549,8 @@ pub enum PublicAccess {
 }
 
 impl Config {
-    /// Reads the file, if one is named, and the environment variables that override it. This is
-    /// enough for a command that runs no role.
+    /// Loads the file, if given, and applies environment overrides. Sufficient for commands that do
+    /// not run a role.
     pub fn load(file: Option<&Path>) -> Result<Self, LoadError> {
         Self::load_for_roles(file, |_| Ok(()))
     }
@@ -592,7 +590,7 @@ impl Config {
     }
 
     /// Returns the users, identities and buckets that must exist after startup. Loading has already
-    /// reported the mistakes that can be found without reading other files.
+    /// reported any errors that can be detected without reading other files.
     pub fn desired_state(&self) -> Result<DesiredState, DesiredStateError> {
         DesiredState::from_config(self, Reading::Now)
     }

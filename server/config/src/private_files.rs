@@ -29,8 +29,7 @@ pub fn read_secret(path: &Path) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Writes a file that must survive a power failure: writes and syncs a temporary file, renames it,
-/// and syncs the directory.
+/// Writes a file durably: writes and syncs a temporary file, renames it, and syncs the directory.
 pub fn write_durably(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let folder = path.parent().unwrap_or(Path::new("."));
     let beside = path.with_extension("new");

@@ -28,7 +28,7 @@ const SIZES: &[(&str, u64)] = &[
     ("TB", 1_000_000_000_000),
 ];
 
-/// Parses a whole number and one of these units. Refuses other text and overflow.
+/// Parses an integer followed by one of `units`. Fails on malformed input or overflow.
 fn parse(text: &str, units: &[(&str, u64)]) -> Option<u64> {
     let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
     let (number, unit) = text.split_at(digits);

@@ -19,16 +19,16 @@ pub(super) const MINIO_KEYS: [&str; 2] = ["MINIO_ROOT_USER", "MINIO_ROOT_PASSWOR
 pub(super) const OLD_MINIO_KEYS: [&str; 2] = ["MINIO_ACCESS_KEY", "MINIO_SECRET_KEY"];
 
 /// Message about environment variables. It is logged later, because the configuration is loaded
-/// before the log starts.
+/// before logging is initialized.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Notice {
-    /// No setting has this name. `similar` is the setting with the most similar name.
+    /// No setting has this name. `similar` is the closest match.
     UnknownVariable { name: String, similar: Option<String> },
     /// The administrator's key pair comes from these MinIO variables.
     MinioKeys([&'static str; 2]),
     /// These MinIO variables have no effect, because the configuration has its own key pair.
     UnusedMinioKeys([&'static str; 2]),
-    /// The server was started with MinIO's arguments. Some of its settings have no equivalent.
+    /// The server was started with MinIO's arguments. Some MinIO settings have no equivalent.
     MinioArguments { address: SocketAddr, ignored: Vec<String> },
 }
 
@@ -97,7 +97,7 @@ pub(super) fn is_from_kubernetes(name: &str, value: &str) -> bool {
     has_port || is_service || (name.ends_with("_PORT") && value.contains("://"))
 }
 
-/// Uses MinIO's variables for the administrator's key pair, unless the configuration has one.
+/// Uses MinIO's variables for the administrator's key pair, unless one is already configured.
 pub(super) fn use_minio_keys(
     config: &mut Config,
     names: [&'static str; 2],

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::view;
 
-/// Converts a change to JSON, with the index of its log entry.
+/// Converts a change to JSON, including its log index.
 pub(super) fn change(index: u64, change: &NamespaceChange) -> Value {
     match change {
         NamespaceChange::Put(put) => json!({"index": index, "put": item(put)}),

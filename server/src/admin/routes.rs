@@ -1,4 +1,4 @@
-//! Routes of the admin listener.
+//! Admin listener routes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -45,7 +45,7 @@ pub(crate) use hosts::{S3Hosts, is_address};
 pub(crate) use listener::{AdminListener, SignedUri};
 pub(crate) use members::MemberClients;
 
-/// Whether this process is ready for requests.
+/// Whether this process is ready to serve requests.
 #[derive(Debug, Default)]
 pub(crate) struct Readiness {
     ready: AtomicBool,
@@ -69,18 +69,17 @@ impl Readiness {
     }
 }
 
-/// Services for signed requests. Only single servers and gateways have them.
+/// Backends that serve signed requests. Present only on single servers and gateways.
 pub(crate) struct Operations {
     pub(crate) om: Arc<dyn Om>,
     pub(crate) scm: Arc<dyn Scm>,
     pub(crate) om_members: MemberClients<dyn Om>,
     pub(crate) scm_members: MemberClients<dyn Scm>,
     pub(crate) authenticator: Arc<Authenticator>,
-    /// Hosts of the S3 endpoint. A request that was signed for one of them is not an administration
-    /// request.
+    /// The S3 endpoint's hosts. Requests signed for any of them are not accepted as admin requests.
     pub(crate) s3: S3Hosts,
     pub(crate) iam: IamEndpoint,
-    /// Receives the audit log record of every request.
+    /// Receives an audit record for each request.
     pub(crate) audit: Arc<dyn AuditSink>,
 }
 
@@ -156,7 +155,7 @@ fn router(has_operations: bool) -> Router<Arc<Admin>> {
 }
 
 type Reply = Result<Json<Value>, Failure>;
-/// Head of a request. Only a few routes read the body.
+/// The request head. Only a few routes read the body.
 type Request = axum::http::request::Parts;
 
 async fn ready(State(admin): State<Arc<Admin>>) -> Response {
@@ -175,8 +174,8 @@ async fn metrics(
     let is_local = from.address.ip().to_canonical().is_loopback() && hosts::is_local(&request);
     let is_allowed = is_local || admin.has_metrics_token(&request);
     if !is_allowed || SignedUri::from_request(&request).is_some() {
-        // Metrics contain no secrets, but they show the names and load of a cluster, so requests
-        // from other machines must be signed.
+        // Metrics contain no secrets, but they reveal a cluster's names and load, so requests from
+        // other machines must be signed.
         if let Err(failure) = admin.administrator(&request).await {
             return failure.into_response();
         }
@@ -185,7 +184,7 @@ async fn metrics(
 }
 
 impl Admin {
-    /// Whether the request has the metrics token. Compares hashes to prevent timing attacks.
+    /// Whether the request carries the metrics token. Compares hashes to prevent timing attacks.
     fn has_metrics_token(&self, request: &Request) -> bool {
         let token = self.metrics_token.as_ref().filter(|token| !token.is_empty());
         let Some(token) = token else { return false };

@@ -1,4 +1,4 @@
-//! Converts replies of the roles to JSON, for `trioxide admin` and for scripts. Field names are
+//! Converts the roles' responses to JSON, for `trioxide admin` and for scripts. Field names are
 //! stable.
 
 use gateway_core::dates::format_iso8601;
@@ -31,7 +31,7 @@ pub(super) fn raft(status: &RaftStatus) -> Value {
     group
 }
 
-/// Status of one member, as the member itself reports it.
+/// A member's self-reported status.
 pub(super) fn member(status: &RaftStatus) -> Value {
     json!({
         "me": status.me.0,
@@ -55,7 +55,7 @@ fn raft_role(role: RaftRole) -> &'static str {
     }
 }
 
-/// Converts a KMS key to JSON. The name of the key is in `id`, a field that all listings have.
+/// Converts a KMS key to JSON. The key name goes in `id`, for consistency with other listings.
 pub(super) fn kms_key(key: &KmsKeyInfo) -> Value {
     json!({
         "id": key.key.0,

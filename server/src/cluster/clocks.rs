@@ -21,7 +21,7 @@ use types::{Endpoint, Millis, RequestId, SteadyTime, Timestamp};
 /// Tolerated clock skew in milliseconds. Clocks synchronized with NTP differ by a few milliseconds.
 const TOLERANCE_MS: i64 = 1_000;
 const READ_EVERY: Duration = Duration::from_secs(2);
-/// Timeout for a response. The time in a slower response would be too inaccurate.
+/// Response timeout. The timestamp in a slower response would be too inaccurate.
 const MAX_LATENCY: Duration = Duration::from_millis(500);
 /// Maximum age of a member's last response. Older ones are ignored.
 const FRESH: Millis = Millis(10_000);
@@ -84,7 +84,7 @@ fn agree(own: i64, others: impl IntoIterator<Item = i64>) -> i64 {
     all.sort_unstable();
     let (low, high) = (all[(all.len() - 1) / 2], all[all.len() / 2]);
     let agreed = own.clamp(low, high);
-    // Ignore small differences, which are measurement errors. Following them would make the time
+    // Ignore small differences, which are measurement noise. Following them would make the time
     // jump back and forth.
     if own.abs_diff(agreed) <= TOLERANCE_MS.unsigned_abs() { own } else { agreed }
 }
@@ -94,7 +94,7 @@ impl ClusterClock {
         Arc::new(Self { own, others: Mutex::default(), is_reported_wrong: AtomicBool::new(false) })
     }
 
-    /// Reads the clocks of these members periodically until shutdown.
+    /// Polls the given members' clocks until shutdown.
     pub(crate) fn compare(
         self: &Arc<Self>,
         role: &'static str,
@@ -229,7 +229,7 @@ mod tests {
         }
     }
 
-    /// Clock of a member that runs in the test process.
+    /// Clock of an in-process test member.
     struct Member(ManualClock);
 
     #[rpc::async_trait]

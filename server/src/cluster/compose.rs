@@ -1,5 +1,5 @@
-//! Functions that all roles share: they convert the configuration to each role's settings and
-//! connect the roles.
+//! Wiring shared by all roles: derives each role's settings from the configuration and connects the
+//! roles to each other.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -37,7 +37,7 @@ pub(crate) const SCM_GROUP: GroupId = GroupId((1 << 62) + 1);
 /// Port on which Ozone's clients expect a datanode.
 const OZONE_DATA: u16 = 9859;
 
-/// Grace period for requests in flight at each stage of a shutdown.
+/// Grace period for in-flight requests at each shutdown stage.
 pub(crate) const DRAIN: Duration = Duration::from_secs(15);
 
 pub(crate) fn host_config(
@@ -49,12 +49,12 @@ pub(crate) fn host_config(
     let mut host = HostConfig::new(data.join("raft"), role);
     host.compaction.log_entries = config.raft.log_entries;
     host.compaction.keep_entries = config.raft.keep_entries;
-    // The log also contains the data of small objects, so limit it on small disks.
+    // The log also holds small-object data, so cap its size on small disks.
     let capacity = datanode::disk_capacity(data);
     if capacity > 0 {
         host.compaction.log_bytes = host.compaction.log_bytes.min(capacity / 16);
     }
-    // Flush early enough that applying entries does not have to wait.
+    // Flush early enough that applying entries does not stall.
     host.compaction.flush_bytes =
         host.compaction.flush_bytes.min(memory.om_tables.overlay_bytes / 2);
     host.wal.cache_bytes = memory.log_cache;
@@ -63,7 +63,7 @@ pub(crate) fn host_config(
     host
 }
 
-/// Opens the SCM's tables in `dir`, or creates them.
+/// Opens or creates the SCM's tables in `dir`.
 pub(crate) fn open_scm_machine(
     dir: &Path,
     memory: &MemoryPlan,
@@ -88,8 +88,8 @@ pub(crate) fn scm_config(config: &Config, replication: Replication) -> scm::Conf
 
 /// Names of S3's storage classes besides `STANDARD`.
 ///
-/// These classes exist without configuration, because backup tools and SDKs use them. Their objects
-/// are stored like `STANDARD` and can be read at once, even in `GLACIER` and `DEEP_ARCHIVE`.
+/// These classes are available by default, because backup tools and SDKs use them. Their objects
+/// are stored like `STANDARD` and can be read immediately, even in `GLACIER` and `DEEP_ARCHIVE`.
 const S3_CLASSES: [&str; 7] = [
     "REDUCED_REDUNDANCY",
     "STANDARD_IA",
@@ -100,8 +100,8 @@ const S3_CLASSES: [&str; 7] = [
     "DEEP_ARCHIVE",
 ];
 
-/// Returns the replication of each storage class besides `STANDARD`. `own` is the replication of
-/// `STANDARD`.
+/// Returns the replication scheme for each storage class other than `STANDARD`, whose scheme is
+/// `own`.
 fn storage_classes(config: &Config, own: Replication) -> BTreeMap<String, Replication> {
     let replication = |replication: &ClassReplication| match replication {
         ClassReplication::Default => own,
@@ -114,7 +114,7 @@ fn storage_classes(config: &Config, own: Replication) -> BTreeMap<String, Replic
         .collect()
 }
 
-/// Refuses storage classes with three copies, which a single server cannot store.
+/// Rejects three-replica storage classes, which a single server cannot provide.
 pub(crate) fn check_classes_of_one(config: &Config) -> Result<(), Failed> {
     match config
         .storage_classes
@@ -283,8 +283,7 @@ pub(crate) fn with_listeners(
     tls.into_iter().fold(gateway, Gateway::with_tls)
 }
 
-/// Returns the health check of the S3 listener. It always has the same result as the health check
-/// of the admin listener.
+/// Returns the S3 listener's health check, which always agrees with the admin listener's.
 pub(crate) fn ready_check(ready: Arc<Readiness>) -> impl Fn() -> bool + Send + Sync {
     move || ready.is_ready()
 }
@@ -312,7 +311,7 @@ pub(crate) async fn listen_ozone(
     Ok(Some((settings, gateway::OzoneListeners { rpc, data: data.tcp, data_tls: data.tls })))
 }
 
-/// Returns the optional listeners of a gateway by name, for the list of processes.
+/// Returns a gateway's optional listeners by name, for the service list.
 pub(crate) fn optional_listeners(
     website: Option<&TcpListener>,
     ozone: Option<&(gateway::OzoneConfig, gateway::OzoneListeners)>,
@@ -323,7 +322,7 @@ pub(crate) fn optional_listeners(
     all.map(|(name, listener)| Ok((name, listener.local_addr()?))).collect()
 }
 
-/// Binds the listener for websites, if it is configured.
+/// Binds the website listener, if configured.
 pub(crate) async fn listen_website(config: &Config) -> Result<Option<TcpListener>, Failed> {
     match config.gateway.website_addr {
         Some(address) => listen(address).await.map(Some),
@@ -378,8 +377,8 @@ impl Members {
     }
 }
 
-/// Returns a member's listen address. If the endpoint has a host name, this is every address of the
-/// machine, because the name may resolve to a different one later, for example in Kubernetes.
+/// Returns a member's listen address. If the endpoint has a host name, this is the wildcard
+/// address, because the name may resolve to a different IP later, for example in Kubernetes.
 pub(crate) fn listen_address(endpoint: &Endpoint) -> Result<SocketAddr, MembersError> {
     if let Ok(address) = endpoint.0.parse() {
         return Ok(address);
@@ -407,7 +406,7 @@ pub(crate) fn secrets_key(token: &JoinToken) -> [u8; 32] {
     mac.finalize().into_bytes().into()
 }
 
-/// Service that starts later than the listener that forwards calls to it.
+/// Placeholder for a service that starts after its listener.
 pub(crate) struct LateService {
     id: u8,
     service: OnceLock<Arc<dyn Service>>,
@@ -479,7 +478,7 @@ fn context(entropy: &dyn Entropy) -> CallContext {
 
 /// Interval between readiness checks.
 const WATCH_EVERY: Duration = Duration::from_secs(1);
-/// Timeout for a leader to confirm its leadership. A leader that needs longer has lost contact with
+/// Timeout for a leader to confirm its leadership. A leader that takes longer has lost contact with
 /// the other members.
 const CONFIRM_WITHIN: Duration = Duration::from_secs(2);
 
@@ -581,7 +580,7 @@ impl Dial for NoDial {
     }
 }
 
-/// Authenticates peers at the data listener.
+/// Authenticates peers on the data listener.
 pub(crate) struct TlsAccept(pub(crate) Tls);
 
 #[rpc::async_trait]

@@ -1,17 +1,17 @@
-//! Forms the Raft group of a replicated role without manual steps.
+//! Automatically forms a replicated role's Raft group.
 //!
 //! A member id identifies one log. If a member came back with an empty log under its old id, it
-//! could vote for a leader that lacks committed entries, and these would be lost. A member that has
-//! lost its log therefore gets a new id. There are two ways to get an id:
+//! could vote for a leader that lacks committed entries, which would then be lost. A member that
+//! has lost its log therefore gets a new id. There are two ways to get an id:
 //!
 //! - *Founding.* The first configured member founds the group, but only if every other configured
 //!   member reports that it has no log on its disk. The founder assigns the ids. Each member stores
 //!   its id on disk before it accepts the invitation. Then the founder bootstraps the group.
-//! - *Joining.* A member without an id that finds a founded group asks the leader for an id that
+//! - *Joining.* A member without an id that finds an existing group asks the leader for an id that
 //!   has never been used. The leader adds it as a learner, removes the id that previously used its
 //!   endpoint, and makes it a voter once its log has caught up.
 //!
-//! A founder that lost its disk finds the others' logs and joins like any other member.
+//! A founder that lost its disk finds that its peers have logs and joins like any other member.
 //!
 //! A join can be interrupted at any point. At every start, the member therefore asks the leader to
 //! confirm that it is a voter, and repeats the request until the leader confirms it.
@@ -33,14 +33,14 @@ use types::{Endpoint, GroupId, MemberId, RequestId};
 /// Largest id that a founder assigns. Members that join later get larger ids, which are log
 /// indexes.
 const FOUNDING_IDS: u64 = 64;
-/// Timeout of a request that another member handles without disk access.
+/// Timeout for requests that a peer can answer without disk access.
 const ASK_TIMEOUT: Duration = Duration::from_secs(2);
-/// Timeout of a request for a new id. Assigning an id takes a log entry.
+/// Timeout for requesting a new id, which requires committing a log entry.
 const NEW_ID_TIMEOUT: Duration = Duration::from_secs(5);
-/// Timeout of one request for admission. The leader waits at most this long for the member's log to
-/// catch up; a member that needs longer asks again.
+/// Timeout for a single admission request. The leader waits at most this long for the member's log
+/// to catch up; a slower member retries.
 const ADMIT_TIMEOUT: Duration = Duration::from_secs(20);
-/// Pause between two rounds of requests to the other members.
+/// Delay between rounds of requests to peers.
 const ASK_AGAIN_AFTER: Duration = Duration::from_millis(300);
 
 /// A member's own record of its membership, as stored on its disk. `member` is `None` until the
@@ -49,7 +49,8 @@ const ASK_AGAIN_AFTER: Duration = Duration::from_millis(300);
 pub struct MembershipStatus {
     #[n(0)]
     pub member: Option<MemberId>,
-    /// Whether its log contains an entry or a vote, which means that the group was founded.
+    /// Whether the member's log contains an entry or a vote, which means that the group was
+    /// founded.
     #[n(1)]
     pub has_log: bool,
 }
@@ -84,7 +85,7 @@ pub struct Admission {
 }
 
 rpc::service! {
-    /// Calls between the members of one role.
+    /// RPCs between members of the same role.
     pub trait Formation = 3, client FormationClient, server FormationServer {
         1 membership(()) -> MembershipStatus, rejects Never, from [Om, Scm];
         /// Offers the member an id in the group that the caller is founding.
@@ -102,14 +103,14 @@ rpc::service! {
 struct Membership {
     #[n(0)]
     member: MemberId,
-    /// Members of the group that this process founds.
+    /// Initial members of the group, if this process is the founder.
     #[n(1)]
     founding: Option<Vec<(MemberId, Endpoint)>>,
     /// Whether the log for this id has been created. This flag is stored after the log is created
     /// and before the first vote. If the flag is set but the log is missing, the member has lost
     /// its votes and the entries that it had acknowledged.
     ///
-    /// `None` until the flag is stored, and in files of older versions.
+    /// `None` until the flag is stored, and in files written by older versions.
     #[n(2)]
     has_begun_log: Option<bool>,
 }
@@ -144,7 +145,7 @@ impl Roster {
     }
 }
 
-/// Next step of a process that has no member id.
+/// Next step for a process that has no member id yet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum NextStep {
     CreateGroup,
@@ -152,13 +153,12 @@ enum NextStep {
     Wait,
 }
 
-/// Decides how a member without an id gets one. `statuses` holds the responses of the other
-/// members.
+/// Decides how a member without an id obtains one. `statuses` holds its peers' responses.
 fn plan_next_step(roster: &Roster, statuses: &BTreeMap<Endpoint, MembershipStatus>) -> NextStep {
     if statuses.values().any(MembershipStatus::knows_a_group) {
         return NextStep::Join;
     }
-    // A member that does not respond may have the log of an existing group.
+    // An unresponsive member might hold an existing group's log.
     let all_answered = roster.others().all(|other| statuses.contains_key(other));
     if roster.is_founder() && all_answered { NextStep::CreateGroup } else { NextStep::Wait }
 }
@@ -201,7 +201,7 @@ impl GroupFormation {
             if has_lost_log {
                 error!(
                     member = %stored.member,
-                    "the Raft log of this member is gone, so it joins again under a new id"
+                    "this member's Raft log is missing, rejoining under a new id"
                 );
             }
             !has_lost_log
@@ -210,7 +210,7 @@ impl GroupFormation {
         Ok(Arc::new(Self { path, host, group, state, invited: Notify::new(), entropy }))
     }
 
-    /// Returns once this process runs a member of the group. The member may still be a learner; a
+    /// Returns once the local Raft member is running. The member may still be a learner; a
     /// background task requests its admission until it is a voter.
     pub(crate) async fn run(
         self: &Arc<Self>,
@@ -241,8 +241,7 @@ impl GroupFormation {
         self.state.lock().membership.clone()
     }
 
-    /// Writes the membership to disk before it returns, because an id must be durable before it is
-    /// used.
+    /// Persists the membership before returning, because an id must be durable before it is used.
     fn store(&self, state: &mut State, membership: Membership) -> Result<(), FormationError> {
         let fail = |source| FormationError::File { path: self.path.clone(), source };
         crate::files::write_durably(&self.path, &encode(&membership)).map_err(fail)?;
@@ -520,7 +519,7 @@ impl Formation for GroupFormation {
             warn!(
                 %former,
                 now = %admission.member,
-                "a new member replaces the former one at this endpoint"
+                "replacing the former member at this endpoint with a new one"
             );
             group.remove(former, cx.deadline).await.map_err(not_admitted)?;
         }
@@ -530,7 +529,7 @@ impl Formation for GroupFormation {
     }
 }
 
-/// Returns a retryable error. The next attempt continues where this one ended.
+/// Returns a retryable error. The next attempt resumes where this one left off.
 fn not_admitted(error: MembershipError) -> CallError<Never> {
     match error {
         MembershipError::Propose(error) => error.into(),

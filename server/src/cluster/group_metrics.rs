@@ -1,7 +1,7 @@
-//! Metrics about the Raft groups of the OM and the SCM, for dashboards and alerts.
+//! OM and SCM Raft group metrics, for dashboards and alerts.
 //!
 //! Each member reports its own view. Alerts use the leader's view, because a former leader keeps
-//! reporting old values.
+//! reporting stale values.
 
 use std::time::Duration;
 
@@ -9,8 +9,8 @@ use raft_node::Group;
 
 const EVERY: Duration = Duration::from_secs(2);
 
-/// Updates the metrics until it is canceled. `name` is the role that the group replicates, and
-/// `configured` the number of its members in the configuration.
+/// Updates the metrics until canceled. `name` is the role that the group replicates, and
+/// `configured` is the configured member count.
 pub(crate) async fn watch(name: &'static str, group: Group, configured: usize) {
     let set =
         |metric: &'static str, value: f64| metrics::gauge!(metric, "group" => name).set(value);

@@ -1,4 +1,4 @@
-//! Gets the certificate that identifies this process in the cluster.
+//! Obtains the certificate that identifies this process in the cluster.
 //!
 //! A process uses the certificate on its disk. Without one, it enrolls with the SCMs, using the
 //! join token. The very first SCM creates the cluster's certificate authority (CA), but only after
@@ -29,13 +29,13 @@ use types::{ClusterId, Endpoint};
 
 use crate::files;
 
-/// Timeout of the enrollment. It is long enough to start a whole cluster by hand.
+/// Enrollment timeout. Long enough to start a whole cluster by hand.
 const ENROLL_TIMEOUT: Duration = Duration::from_secs(600);
 const PAUSE: Duration = Duration::from_millis(300);
 const NO_AUTHORITY: &str = "this scm knows of no authority yet";
 const STARTING: &str = "the scm is starting";
-/// Time after which an SCM reports that the CA has been lost. The SCMs of an existing group need
-/// less time to start.
+/// Time after which an SCM reports that the CA has been lost. This is longer than an existing SCM
+/// group takes to start.
 const LOST_AFTER: Duration = Duration::from_secs(60);
 const AUTHORITY_FILE: &str = "authority.pem";
 
@@ -63,7 +63,7 @@ pub(crate) fn node_name(name: &str) -> Result<NodeName, ObtainIdentityError> {
     NodeName::parse(name).map_err(|_| ObtainIdentityError::Name(name.to_owned()))
 }
 
-/// Loads the identity in the directory, unless its certificate has expired.
+/// Loads the identity from the directory, unless its certificate has expired.
 fn load_valid(
     folder: &Path,
     clock: &dyn Clock,
@@ -72,13 +72,13 @@ fn load_valid(
     Ok(identity.filter(|identity| {
         let has_expired = identity.is_over(clock.now());
         if has_expired {
-            warn!(node = %identity.node(), "the certificate has expired, getting a new one");
+            warn!(node = %identity.node(), "the certificate has expired, requesting a new one");
         }
         !has_expired
     }))
 }
 
-/// Returns the identity of a process that is not an SCM. Enrolls if there is none.
+/// Returns the identity of a non-SCM process, enrolling first if necessary.
 pub(crate) async fn enter(
     folder: &Path,
     role: PeerRole,
@@ -95,7 +95,7 @@ pub(crate) async fn enter(
     Ok(identity)
 }
 
-/// Identity that an SCM uses when it starts.
+/// An SCM's identity at startup.
 pub(crate) struct ScmIdentity {
     pub(crate) identity: NodeIdentity,
     /// Certificate authority, if this SCM created it. This SCM keeps the CA until the replicated
@@ -110,7 +110,7 @@ pub(crate) struct ScmEnrollment<'a> {
     pub(crate) listen: SocketAddr,
     pub(crate) others: Vec<Endpoint>,
     pub(crate) may_found: bool,
-    /// Certificate authority of the cluster, if this SCM's tables contain it.
+    /// The cluster CA, if it is stored in this SCM's tables.
     pub(crate) stored: Option<ClusterCa>,
 }
 
@@ -174,8 +174,8 @@ pub(crate) async fn enter_as_scm(
     }
 }
 
-/// Asks the other SCMs for an identity. `None` means that none of them knows a CA and this SCM may
-/// create it.
+/// Asks the other SCMs for an identity. `None` means that none of them knows of a CA and this SCM
+/// may create it.
 async fn ask_other_scms(
     contact: &ScmEnrollment<'_>,
     shutdown: &Shutdown,

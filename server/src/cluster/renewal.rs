@@ -12,7 +12,7 @@ use types::Endpoint;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(600);
 
-/// Keeps the certificate of this process valid.
+/// Keeps this process's certificate from expiring.
 pub(super) struct Renewal {
     pub(super) tls: Tls,
     /// Directory with the identity files.
@@ -33,7 +33,7 @@ impl Renewal {
     }
 
     /// Requests and installs a new identity. Stores the new identity before using it, so that a
-    /// restart does not find the old one.
+    /// restart does not fall back to the old one.
     async fn renew(&self) {
         let identity = match self.request().await {
             Ok(identity) => identity,

@@ -43,7 +43,7 @@ struct Start {
     token: JoinToken,
     memory: MemoryPlan,
     ready: Arc<Readiness>,
-    /// Clock that follows the cluster; `parts.clock` is the same clock.
+    /// The cluster clock, also available as `parts.clock`.
     clock: Arc<ClusterClock>,
     /// Live processes of the cluster.
     services: Arc<KnownServices>,
@@ -110,7 +110,7 @@ impl Start {
         Pool::new(tls, PoolOptions::default(), &self.stages.roles)
     }
 
-    /// Opens the log of this process. After that, a fault in the log or in one of its groups ends
+    /// Opens the write-ahead log. From then on, a fault in the log or any of its groups terminates
     /// the process.
     async fn open_log(
         &self,
@@ -351,8 +351,7 @@ pub(crate) async fn om(config: Config, parts: Parts) -> Result<(), Failed> {
 }
 
 /// Creates the configured users and buckets when this process becomes leader for the first time.
-/// Later elections do not repeat this, so that they do not restore what was deleted in the
-/// meantime.
+/// Later elections do not repeat this, to avoid recreating anything that has since been deleted.
 async fn bootstrap_whenever_leading(
     om: Arc<om::OmService>,
     group: raft_node::Group,

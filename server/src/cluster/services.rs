@@ -1,8 +1,8 @@
-//! The live processes of the cluster.
+//! Tracks the cluster's live processes.
 //!
 //! Every few seconds, each process announces itself to the OM and SCM members that it is allowed to
-//! call. Each member replies with the processes that it knows and when it last heard from them. A
-//! new process therefore discovers all others within seconds, without any persistent state.
+//! call. Each member replies with the processes that it knows about and when it last heard from
+//! them. A new process therefore discovers all others within seconds, without any persistent state.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
@@ -26,7 +26,7 @@ const LIVE: Millis = Millis(12_000);
 rpc::service! {
     /// Service discovery between the processes of a cluster.
     pub trait Introductions = 5, client IntroductionsClient, server IntroductionsServer {
-        /// Announces the caller. Returns all live processes that the member knows, with the time
+        /// Announces the caller. Returns all live processes known to the member, with the time
         /// since each was last heard from.
         1 introduce(ServiceInfo) -> Vec<(ServiceInfo, Millis)>,
             rejects Never, from [Om, Scm, Datanode, Gateway];
@@ -37,7 +37,7 @@ rpc::service! {
 pub(crate) struct KnownServices {
     clock: Arc<dyn Clock>,
     own: OnceLock<ServiceInfo>,
-    /// Group of the OM or SCM member in this process.
+    /// Raft group of the local OM or SCM member.
     group: OnceLock<Group>,
     others: Mutex<BTreeMap<(ServiceKind, String), (ServiceInfo, SteadyTime)>>,
 }
@@ -131,7 +131,7 @@ impl KnownServices {
     async fn meet(&self, member: &dyn Introductions, entropy: &dyn Entropy) {
         let Some(own) = self.own() else { return };
         let cx = CallContext::local(RequestId::from_u128(entropy.u128()), ANSWER_WITHIN);
-        // Members that do not respond are reported elsewhere.
+        // Unresponsive members are reported elsewhere.
         let Ok(known) = member.introduce(cx, own).await else { return };
         known.into_iter().for_each(|(service, age)| self.learn(service, age));
     }
@@ -177,7 +177,7 @@ impl ServiceDirectory for KnownServices {
     }
 }
 
-/// Descriptions of all services in a process that has all roles.
+/// Service descriptions for a process that runs all roles.
 pub(crate) struct OwnServices(pub(crate) Vec<ServiceInfo>);
 
 impl ServiceDirectory for OwnServices {

@@ -1,4 +1,4 @@
-//! Files of the console, which are embedded in the program.
+//! The console's static assets, embedded in the binary.
 //!
 //! `make console` builds them from `server/console/src`. They are compressed at build time. Every
 //! browser accepts gzip, so there is no uncompressed copy.
@@ -28,7 +28,7 @@ impl File {
         Self { kind, is_compressed, bytes, etag }
     }
 
-    /// Returns the file, or 304 if the browser already has it.
+    /// Returns the file, or 304 if the browser has it cached.
     pub(super) fn respond(&self, headers: &HeaderMap) -> Response<Body> {
         let is_known =
             headers.get_all(header::IF_NONE_MATCH).iter().any(|known| known == self.etag);
@@ -61,7 +61,7 @@ static ICON: LazyLock<File> = LazyLock::new(|| {
     File::new("image/svg+xml", false, include_bytes!("../../console/dist/icon.svg"))
 });
 
-/// Returns the file at a path below `/_console/`.
+/// Returns the file at a path under `/_console/`.
 pub(super) fn find(name: &str) -> Option<&'static File> {
     Some(match name {
         "console.js" => &SCRIPT,

@@ -7,12 +7,12 @@
 //! | all others | the gateway, with S3, IAM and STS |
 //!
 //! No bucket name begins with an underscore, so the paths cannot collide. The browser signs every
-//! request itself, with the credentials that the user entered. There are no cookies, so a foreign
-//! page cannot make the browser send an authorized request. The console can do only what its user's
-//! policies allow.
+//! request itself, with the credentials that the user entered. There are no cookies, so a
+//! cross-origin page cannot make the browser send an authorized request. The console can do only
+//! what its user's policies allow.
 //!
 //! Objects can contain any HTML. Every response except the console's page has a content security
-//! policy that forbids scripts, so an object cannot read the credentials of the console.
+//! policy that forbids scripts, so an object cannot read the console's credentials.
 
 mod files;
 mod hosts;
@@ -47,7 +47,7 @@ const DEFAULT_ADDR: SocketAddr =
     SocketAddr::new(std::net::IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 9888);
 const ROOT: &str = "/_console/";
 const API: &str = "/_console/api";
-/// Limits for the browsers of administrators and users. A browser opens up to six connections.
+/// Limits sized for browser traffic. Each browser opens up to six connections.
 const LIMITS: Limits = Limits {
     connections: 1024,
     connections_per_address: 256,
@@ -57,7 +57,7 @@ const LIMITS: Limits = Limits {
     drain_timeout: Duration::from_secs(15),
 };
 
-/// Whether a process serves the console if the configuration does not mention it.
+/// Whether a process serves the console by default.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ByDefault {
     On,
@@ -75,8 +75,8 @@ pub(crate) async fn listen(
         (ConsoleAddr::At(address), _) => open(address).await.map(Some),
         (ConsoleAddr::Default, ByDefault::On) => match open(DEFAULT_ADDR).await {
             Ok(listener) => Ok(Some(listener)),
-            // The configuration does not ask for the console, so a port conflict must not prevent
-            // the server from starting.
+            // The console was not explicitly enabled, so a port conflict must not prevent the
+            // server from starting.
             Err(error) => {
                 warn!(%error, address = %DEFAULT_ADDR, "starting without the web console: set \
                        console.addr to another address, or to \"off\"");
@@ -129,7 +129,7 @@ struct Console {
 enum Target<'a> {
     /// The root path, opened in a browser.
     Redirect,
-    /// A file by its name; the page has an empty name.
+    /// A static file, by name. The empty name refers to the main page.
     File(&'a str),
     /// An administration request, with its path on the admin listener.
     Admin(Uri),
@@ -162,7 +162,7 @@ impl Target<'_> {
     }
 }
 
-/// Returns the path on the admin listener for a path below [`API`].
+/// Maps a path under [`API`] to the corresponding admin listener path.
 fn admin_uri(uri: &Uri) -> Option<Uri> {
     let rest = uri.path_and_query()?.as_str().strip_prefix(API)?;
     rest.starts_with('/').then(|| rest.parse::<PathAndQuery>().ok().map(Uri::from))?
@@ -253,9 +253,9 @@ fn settings(config: &Config, region: &Region, s3: SocketAddr) -> Value {
     })
 }
 
-/// Returns the content security policy of the page. The browser accepts only scripts and styles
-/// that carry the nonce of the response, so it never runs an object from a bucket as a script. The
-/// page may contact only this listener, and the identity provider if there is one.
+/// Returns the page's content security policy. The browser accepts only scripts and styles that
+/// carry the response's nonce, so it never runs an object from a bucket as a script. The page may
+/// contact only this listener, and the identity provider if there is one.
 fn page_policy(config: &Config) -> String {
     let provider = config.console.oidc_client.as_ref().and(config.oidc.issuers.first());
     let provider = provider.and_then(|issuer| issuer.parse::<Uri>().ok()).and_then(|issuer| {
@@ -286,8 +286,8 @@ fn redirect() -> Response<Body> {
 fn unknown_host() -> Response<Body> {
     text(
         StatusCode::MISDIRECTED_REQUEST,
-        "The web console does not know this host name. Open it by its IP address, or add the name \
-         to the setting console.hosts (TRIOXIDE_CONSOLE_HOSTS).\n",
+        "The web console does not recognize this host name. Open it by its IP address, or add the \
+         name to the setting console.hosts (TRIOXIDE_CONSOLE_HOSTS).\n",
     )
 }
 

@@ -1,8 +1,8 @@
-//! Finds out how much memory this process may use.
+//! Detects this process's memory limit.
 //!
-//! The memory limit of a container is set on its cgroup. Both cgroup versions are supported:
-//! version 2 has `memory.max` and `memory.high`, version 1 has `memory.limit_in_bytes`. The limits
-//! of all parent cgroups apply as well, so the smallest limit is used.
+//! A container's memory limit is set on its cgroup. Both cgroup versions are supported: version 2
+//! has `memory.max` and `memory.high`, version 1 has `memory.limit_in_bytes`. The limits of all
+//! parent cgroups apply as well, so the smallest limit is used.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ const PART_OF_MACHINE: u64 = 4;
 /// little.
 const MIN_OF_MACHINE: u64 = 512 << 20;
 
-/// Budget of this process in bytes, and where it comes from.
+/// The memory budget in bytes, and its source.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Limit {
     pub(crate) bytes: u64,
@@ -23,9 +23,9 @@ pub(crate) struct Limit {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Source {
-    /// The setting `memory`.
+    /// The `memory` setting.
     Setting,
-    /// The file that contains the limit of a cgroup.
+    /// A cgroup limit, read from this file.
     ControlGroup(PathBuf),
     /// A fraction of the machine's memory, if nothing sets a limit.
     Machine,
@@ -42,7 +42,8 @@ impl fmt::Display for Source {
 }
 
 impl Limit {
-    /// Returns the setting, or else the cgroup's limit, or else a fraction of the machine's memory.
+    /// Returns the configured limit, falling back to the cgroup limit and then to a fraction of the
+    /// machine's memory.
     pub(crate) fn find(setting: Option<u64>) -> Self {
         Self::find_below(Path::new("/"), setting)
     }
@@ -54,7 +55,7 @@ impl Limit {
         }
         let machine = machine_memory(root);
         match control_group(root) {
-            // Version 1 reports a number near 2^63 where there is no limit.
+            // Under cgroup v1, "unlimited" is reported as a number near 2^63.
             Some(limit) if machine.is_none_or(|machine| limit.bytes < machine) => limit,
             _ => {
                 let machine = machine.unwrap_or(MIN_OF_MACHINE);
@@ -146,7 +147,8 @@ mod tests {
 
     const MIB: u64 = 1 << 20;
 
-    /// Returns the root directory of a machine with 8 GiB of memory and these files.
+    /// Creates a fake root directory, containing the given files, for a machine with 8 GiB of
+    /// memory.
     fn machine(files: &[(&str, &str)]) -> tempfile::TempDir {
         let root = tempfile::tempdir().expect("a directory");
         for (path, text) in

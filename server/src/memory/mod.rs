@@ -12,10 +12,10 @@ use tracing::{info, warn};
 
 const MIB: u64 = 1 << 20;
 
-/// Smallest budget that the setting accepts.
+/// Minimum value of the `memory` setting.
 pub(crate) const MIN_BUDGET: u64 = 192 * MIB;
 
-/// Memory of an idle process: code, threads, the allocator's reserve.
+/// Memory footprint of an idle process: code, threads, the allocator's reserve.
 const BASE: u64 = 72 * MIB;
 
 /// One eighth of the budget is left as headroom, because a cgroup's limit also covers socket
@@ -29,19 +29,19 @@ pub(crate) struct MemoryPlan {
     pub(crate) uploads: usize,
     /// Responses in flight to clients.
     pub(crate) responses: usize,
-    /// Number of client connections, unless the configuration sets it.
+    /// Default limit on client connections.
     pub(crate) connections: usize,
-    /// Access log records that wait for delivery.
+    /// Access log records awaiting delivery.
     pub(crate) access_logs: usize,
-    /// Cache of the latest entries of the write-ahead log.
+    /// Cache of recent write-ahead log entries.
     pub(crate) log_cache: u64,
-    /// Commands of one Raft group that have been proposed but not applied yet.
+    /// Proposed but not yet applied commands, per Raft group.
     pub(crate) proposals: usize,
-    /// Tables of the namespace.
+    /// Namespace tables.
     pub(crate) om_tables: TableOptions,
-    /// Tables of the SCM.
+    /// SCM tables.
     pub(crate) scm_tables: TableOptions,
-    /// Page caches of the disks' block indexes.
+    /// Page caches for the per-disk block indexes.
     pub(crate) block_index: usize,
 }
 
@@ -55,8 +55,8 @@ pub(crate) enum Roles {
     Gateway,
 }
 
-/// Relative weight of a consumer when the budget is divided, and the minimum and maximum of its
-/// share in bytes. More memory than the maximum would bring no benefit.
+/// A consumer's relative weight in the budget, and the bounds on its share in bytes. Memory beyond
+/// the maximum would not help.
 struct Share {
     weight: u64,
     min: u64,
@@ -65,7 +65,7 @@ struct Share {
 
 const UPLOADS: Share = Share { weight: 40, min: 16 * MIB, max: u64::MAX };
 const RESPONSES: Share = Share { weight: 20, min: 8 * MIB, max: u64::MAX };
-/// Buffers and state of one client connection.
+/// Memory per client connection, for buffers and state.
 const CONNECTION_BYTES: u64 = 32 << 10;
 const CONNECTIONS: Share = Share { weight: 15, min: 8 * MIB, max: 10_000 * CONNECTION_BYTES };
 const ACCESS_LOGS: Share = Share { weight: 5, min: 4 * MIB, max: 64 * MIB };
@@ -100,7 +100,7 @@ impl Roles {
 }
 
 impl MemoryPlan {
-    /// Determines the memory budget of the starting process, logs it, and divides it.
+    /// Determines the memory budget at startup, logs it, and divides it among the consumers.
     pub(crate) fn for_process(setting: Option<u64>, roles: Roles) -> Self {
         let Limit { bytes, source } = Limit::find(setting);
         info!(mib = bytes / MIB, %source, "memory budget");
@@ -136,8 +136,8 @@ impl MemoryPlan {
     }
 }
 
-/// Splits the memory of a database between its cache and its overlay of unflushed changes. The
-/// overlay counts twice, because new changes arrive while older ones are being flushed.
+/// Splits a database's memory between its cache and its overlay of unflushed changes. The overlay
+/// counts twice, because new changes arrive while older ones are being flushed.
 fn tables(bytes: u64) -> TableOptions {
     let overlay_bytes = (bytes / 6).min(TableOptions::default().overlay_bytes);
     let cache_bytes = usize::try_from(bytes - 2 * overlay_bytes).unwrap_or(usize::MAX);

@@ -27,7 +27,7 @@ pub(crate) async fn run(
     Ok(())
 }
 
-/// Reads an object to its end.
+/// Reads an entire object.
 #[derive(Debug)]
 pub(crate) struct ReadObject {
     pub(crate) objects: Objects,

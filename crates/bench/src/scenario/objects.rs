@@ -34,8 +34,8 @@ impl Objects {
         format!("{}{number:08}", self.prefix)
     }
 
-    /// Returns the key of one of the objects. Consecutive numbers give keys that are far apart, so
-    /// that caching and read-ahead do not help.
+    /// Returns the key of one of the objects. Consecutive numbers map to keys that are far apart,
+    /// so that caching and read-ahead do not help.
     pub(crate) fn scattered(&self, number: u64) -> String {
         self.key(number.wrapping_mul(0x9e37_79b9_7f4a_7c15) % self.count.max(1))
     }

@@ -97,7 +97,7 @@ async fn by_delimiter(
     Ok(())
 }
 
-/// Time that it took to fetch each page of a listing, and the total size of the pages.
+/// Per-page fetch times for a listing, and the total size of the pages.
 struct Walk {
     pages: Vec<Duration>,
     bytes: u64,

@@ -20,8 +20,8 @@ use crate::tagging::Tag;
 pub struct LifecycleConfiguration {
     #[n(0)]
     pub rules: Vec<LifecycleRule>,
-    /// Minimum size of objects that rules move to another storage class. In the S3 API, this
-    /// setting is a header, not part of the document. `None` means the default, `AllClasses128K`.
+    /// Minimum object size for storage class transitions. In the S3 API, this setting is a header,
+    /// not part of the document. `None` means the default, `AllClasses128K`.
     #[n(1)]
     pub transition_minimum: Option<TransitionMinimum>,
 }
@@ -253,7 +253,7 @@ impl LifecycleConfiguration {
         }
     }
 
-    /// Returns the storage classes to which the rules move objects.
+    /// Returns the target storage classes of all transitions.
     pub fn storage_classes(&self) -> impl Iterator<Item = &str> {
         self.rules.iter().flat_map(|rule| {
             let transitions =

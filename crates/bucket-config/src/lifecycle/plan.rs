@@ -46,7 +46,7 @@ impl Day {
     }
 }
 
-/// Properties of an object that rules can refer to.
+/// Object properties that rules are evaluated against.
 #[derive(Debug, Clone, Copy)]
 pub struct LifecycleObject<'a> {
     pub key: &'a str,

@@ -222,7 +222,7 @@ async fn within_attempt<T>(
     attempt: impl Future<Output = Result<T, EnrollError>>,
 ) -> Result<T, EnrollError> {
     tokio::time::timeout(ATTEMPT_TIMEOUT, attempt).await.unwrap_or_else(|_| {
-        let source = io::Error::new(io::ErrorKind::TimedOut, "no response in time");
+        let source = io::Error::new(io::ErrorKind::TimedOut, "timed out waiting for a response");
         Err(EnrollError::Io { at: at.clone(), source })
     })
 }

@@ -10,7 +10,7 @@ use quick_cache::unsync::Cache;
 /// without a limit, an attacker could flood the log and waste CPU time.
 const WRONG_PER_WINDOW: u32 = 10;
 const WINDOW: Duration = Duration::from_secs(60);
-/// Maximum number of remembered addresses. An evicted address gets a few more attempts.
+/// Maximum number of tracked addresses. An evicted address gets a few more attempts.
 const MAX_ADDRESSES: usize = 4096;
 
 #[derive(Debug)]

@@ -1,4 +1,4 @@
-//! Messages of the enrollment protocol: one length-prefixed message in each direction.
+//! Enrollment protocol messages: one length-prefixed message in each direction.
 
 use std::io;
 

@@ -1,5 +1,4 @@
-//! Lets a process become a member with only the join token, and lets members renew their
-//! certificates.
+//! Enrollment of new members using only the join token, and certificate renewal for existing ones.
 //!
 //! A new process connects to an SCM over TLS, without a certificate and without knowing whether the
 //! server is an SCM. Both ends derive a secret that only they share, using TLS keying material

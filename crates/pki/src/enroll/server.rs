@@ -21,11 +21,11 @@ use crate::{Issued, JoinToken, NodeId, NodeName, PeerRole};
 
 /// Timeout from the end of the handshake to the response.
 const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(20);
-/// Maximum number of concurrent exchanges. Further connections are closed without a response. A
-/// whole cluster that starts at once stays below this limit.
+/// Maximum number of concurrent exchanges. Further connections are closed without a response. Even
+/// a whole cluster starting at once stays below this limit.
 const EXCHANGES: usize = 64;
 
-/// Reason why no certificate was signed.
+/// Reason for refusing to sign a certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Refused {
     /// A retry will not help: the name is taken, or the role is not allowed to join.
@@ -37,14 +37,14 @@ pub enum Refused {
 /// Decides which processes become members, and signs their certificates.
 #[async_trait]
 pub trait Signer: Send + Sync + 'static {
-    /// Returns the valid join tokens. There is more than one while an old token is being replaced.
+    /// Returns the valid join tokens. There is more than one during token rotation.
     async fn join_tokens(&self) -> Vec<JoinToken>;
 
     /// Signs a certificate for the key in `csr` with the identity `role`/`name`. The requester has
     /// proved that it knows a join token.
     async fn sign(&self, role: PeerRole, name: &NodeName, csr: &[u8]) -> Result<Issued, Refused>;
 
-    /// Signs a certificate for a new key of a member that still has a valid certificate.
+    /// Signs a certificate for a member's new key. The member's current certificate is still valid.
     async fn renew(&self, member: &NodeId, csr: &[u8]) -> Result<Issued, Refused>;
 }
 
@@ -60,8 +60,8 @@ impl Server {
         Self { signer, wrong_proofs: WrongProofs::default(), exchanges: Semaphore::new(EXCHANGES) }
     }
 
-    /// Handles the enrollment of one process, on a connection for which [`crate::Tls::accept`]
-    /// returned [`crate::Accepted::Stranger`].
+    /// Handles an enrollment request on a connection for which [`crate::Tls::accept`] returned
+    /// [`crate::Accepted::Stranger`].
     pub async fn enroll<IO>(&self, mut stream: TlsStream<IO>, from: IpAddr)
     where
         IO: AsyncRead + AsyncWrite + Unpin + Send,
@@ -101,8 +101,8 @@ impl Server {
         stream.shutdown().await
     }
 
-    /// Returns the join token that the sender of `request` knows, according to its proof. `None`
-    /// means that the proof is invalid, or that the address has sent too many invalid proofs.
+    /// Returns the join token that matches the proof in `request`. `None` means that the proof is
+    /// invalid, or that the address has sent too many invalid proofs.
     async fn find_token(
         &self,
         request: &Proven,
@@ -140,7 +140,7 @@ impl Server {
         outcome.into()
     }
 
-    /// Handles the renewal of one member, on a connection for [`crate::Protocol::Renew`].
+    /// Handles a renewal request on a connection for [`crate::Protocol::Renew`].
     pub async fn renew<IO>(&self, mut stream: TlsStream<IO>, member: &NodeId)
     where
         IO: AsyncRead + AsyncWrite + Unpin + Send,

@@ -26,7 +26,7 @@ pub(super) async fn check_received(group: Group) {
     }
 }
 
-/// Checks some rows. Violations are only reported, and the group continues.
+/// Checks a bounded number of rows. Violations are reported but do not stop the group.
 pub(super) async fn check_rows(group: Group) {
     let Ok(_one_at_a_time) = group.0.checking.try_lock() else { return };
     for _ in 0..STEPS {
@@ -38,7 +38,7 @@ pub(super) async fn check_rows(group: Group) {
                 return tracing::error!(
                     group = %group.id(),
                     %error,
-                    "a check of stored rows panicked"
+                    "row invariant check panicked"
                 );
             }
         }

@@ -18,14 +18,14 @@ use crate::ProposeError;
 /// datanode rebuilds its index.
 const ALONE: Limits = Limits { entries: 10_000, bytes: 16 << 20, keep: 100 };
 
-/// Limits of the log; see [`CompactionPolicy`](crate::CompactionPolicy).
+/// Log size limits; see [`CompactionPolicy`](crate::CompactionPolicy).
 struct Limits {
     entries: u64,
     bytes: u64,
     keep: u64,
 }
 
-/// Flushes the state machine at intervals, watches its health, and keeps the log short.
+/// Periodically flushes the state machine, checks its health and compacts the log.
 pub(super) async fn write_behind(group: Group) {
     let every = group.0.config.compaction.flush_every;
     loop {

@@ -40,8 +40,8 @@ impl Drop for TransferGuard<'_> {
     }
 }
 
-/// Maximum number of entries by which a learner may lag when it becomes a voter. Sending this many
-/// entries takes only a moment.
+/// Maximum lag, in entries, at which a learner can be promoted to voter. A gap this small closes
+/// almost immediately.
 const CAUGHT_UP: u64 = 256;
 
 impl Group {
@@ -56,7 +56,7 @@ impl Group {
         }
     }
 
-    /// Starts to replicate to a new member, which does not vote yet.
+    /// Adds a non-voting member and starts replicating to it.
     pub async fn add_learner(
         &self,
         member: MemberId,
@@ -70,8 +70,8 @@ impl Group {
         .map(drop)
     }
 
-    /// Makes a learner a voter once it has caught up. A voter that is far behind would delay every
-    /// commit.
+    /// Promotes a learner to voter once it has caught up. A voter that is far behind would delay
+    /// every commit.
     pub async fn promote(
         &self,
         member: MemberId,

@@ -1,9 +1,9 @@
-//! Linearizable reads: they include everything that was acknowledged before them.
+//! Linearizable reads, which observe every previously acknowledged write.
 //!
-//! The leader records the commit position of the log, makes sure that no other member has replaced
-//! it as the leader, and waits until the state machine has applied the recorded position
-//! (ReadIndex, section 6.4 of the Raft dissertation). One such round serves all reads that were
-//! waiting when it began, so its cost does not grow with the number of reads.
+//! The leader records its commit position, makes sure that no other member has replaced it as the
+//! leader, and waits until the state machine has applied the recorded position (ReadIndex, section
+//! 6.4 of the Raft dissertation). One such round serves all reads that were waiting when it began,
+//! so its cost does not grow with the number of reads.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -18,7 +18,7 @@ use super::Group;
 use crate::raft::TypeConfig;
 use crate::wal::StoredVote;
 
-/// Read that is waiting for permission to access the state machine.
+/// Read waiting at the read barrier.
 pub(super) type Reader = oneshot::Sender<Result<(), ReadRefused>>;
 
 #[derive(Debug, Clone)]
@@ -38,18 +38,18 @@ pub(super) async fn serve(group: Group, mut queue: mpsc::UnboundedReceiver<Reade
         metrics::counter!("raft_reads").increment(readers.len() as u64);
         let outcome = group.confirm_reads().await;
         for reader in readers.drain(..) {
-            // The receiver is gone if the deadline of the read has passed.
+            // The receiver has been dropped if the read timed out.
             let _ = reader.send(outcome.clone());
         }
     }
 }
 
 impl Group {
-    /// Returns whether a read needs no round, because this member is the only voter.
+    /// Returns whether reads can skip the quorum round because this member is the only voter.
     ///
     /// The first round of a term has waited for all earlier entries, and later writes are applied
     /// before they are acknowledged. Other members cannot elect a leader without this one until it
-    /// has applied a change of the voters.
+    /// has applied a change to the voter set.
     pub(super) fn can_read_alone(&self) -> bool {
         let confirmed = self.0.confirmed_term.load(Ordering::Acquire);
         let leads = {

@@ -1,4 +1,4 @@
-//! Replaces a lost leader without waiting for the election timeout.
+//! Fast failover: replaces a failed leader without waiting for the election timeout.
 //!
 //! A follower grants its leader a lease, during which it does not vote for another member. It
 //! starts an election some time after the lease has expired. With the default timeouts, this is
@@ -100,8 +100,7 @@ impl Group {
         }
     }
 
-    /// Starts elections until the lost leader sends a message again, or until this member has
-    /// reached a later term.
+    /// Campaigns until the old leader is heard from again or this member reaches a later term.
     async fn replace(
         &self,
         lost: StoredVote,
@@ -130,9 +129,8 @@ impl Group {
         Ok(())
     }
 
-    /// Starts elections until there is a leader. Every member does this, because the member that
-    /// started the first election may have a shorter log than the others, in which case it cannot
-    /// win.
+    /// Campaigns until a leader is elected. Every member does this, because the member that started
+    /// the first election may have a shorter log than the others, in which case it cannot win.
     async fn elect(
         &self,
         leadership: &mut watch::Receiver<Leadership>,
@@ -158,7 +156,8 @@ impl Group {
 }
 
 /// Randomized backoff between elections, so that competing members do not collide repeatedly. The
-/// pauses grow, because an election takes several syncs and must end before the next one starts.
+/// delay increases, because an election takes several syncs and must end before the next one
+/// starts.
 struct Pauses {
     next: Duration,
     max: Duration,

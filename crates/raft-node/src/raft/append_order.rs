@@ -9,9 +9,8 @@ use tokio::sync::Notify;
 
 use super::wire::StreamPosition;
 
-/// Stream from which appends are accepted, and the number of the next append. Only the latest
-/// stream is valid: a leader has one stream to each member, and starts a new stream if the current
-/// one fails.
+/// Current append stream and its next expected sequence number. Only the latest stream is valid: a
+/// leader has one stream to each member, and starts a new stream if the current one fails.
 #[derive(Default)]
 pub(super) struct AppendOrder {
     next: Mutex<Option<StreamPosition>>,

@@ -1,4 +1,4 @@
-//! Encodes log entries for the log and for messages: a tag, followed by its data.
+//! On-disk and wire encoding of log entries: a tag followed by its data.
 
 use std::io;
 

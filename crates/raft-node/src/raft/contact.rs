@@ -1,4 +1,4 @@
-//! Tracks the messages from the leader that this member follows.
+//! Tracks a follower's contact with its leader.
 
 use std::time::Instant;
 
@@ -89,7 +89,7 @@ impl LeaderContact {
         self.0.lock().caught_up
     }
 
-    /// Whether the leader serves reads by lease, without contacting its followers.
+    /// Whether the leader serves lease reads, without contacting its followers.
     pub(crate) fn reads_by_lease(&self) -> bool {
         self.0.lock().reads_by_lease
     }

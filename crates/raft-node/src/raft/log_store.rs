@@ -1,8 +1,8 @@
 //! Implements openraft's log storage for one group.
 //!
 //! `append` returns as soon as the entries can be read, and calls back once they are synced. Votes,
-//! truncations and purges wait for their sync. All of them pass through the single queue of the
-//! log, so their order on disk is the order of the calls.
+//! truncations and purges wait for their sync. All of them pass through the log's single queue, so
+//! they reach the disk in call order.
 
 use std::fmt::Debug;
 use std::io;
@@ -83,7 +83,8 @@ impl RaftLogReader<TypeConfig> for LogStore {
         self.try_get_log_entries(start..end).await
     }
 
-    /// Reads the range in parts, because the entries of one commit may not fit in memory together.
+    /// Reads the range in batches, because the entries of one commit may not fit in memory all at
+    /// once.
     async fn entries_stream<R>(
         &mut self,
         range: R,

@@ -30,7 +30,7 @@ pub(crate) enum SnapshotData {
     /// Marker for a state that can be read when a follower needs it.
     Mark,
     Source(Box<dyn SnapshotSource>),
-    /// Received completely, but not installed yet.
+    /// Fully received but not yet installed.
     Received(Box<dyn SnapshotSink>),
 }
 
@@ -45,7 +45,7 @@ struct Adapter {
     applied: Mutex<Progress>,
     /// Progress that was durable after the last flush.
     marked: Mutex<Progress>,
-    /// Index of the last state that openraft received as a snapshot.
+    /// Index of the last snapshot handed to openraft.
     given: AtomicU64,
     /// Whether the group is running. Before it runs, openraft asks only for the position of the
     /// snapshot, not for its rows.
@@ -58,8 +58,7 @@ struct Adapter {
     installed: Notify,
 }
 
-/// Maximum number of entries, and of command bytes, that are applied in one batch. Readers wait for
-/// at most one batch.
+/// Entry and byte limits for a single apply batch. Readers wait for at most one batch.
 const BATCH: usize = 256;
 const BATCH_BYTES: usize = 1 << 20;
 
@@ -157,8 +156,8 @@ impl MachineAdapter {
         let (batch, answers) = blocking(move || {
             let mut progress = shared.applied.lock().clone();
             for (entry, _) in &batch {
-                // Raft passes every entry once and in order. If one were skipped, this member's
-                // state would diverge from that of the others.
+                // Raft delivers every entry exactly once and in order. If one were skipped, this
+                // member's state would diverge from the rest of the group.
                 let (index, next) =
                     (entry.log_id.index, progress.applied.map_or(0, |applied| applied.index + 1));
                 assert!(

@@ -1,4 +1,4 @@
-//! All code that uses openraft. openraft's generic types are instantiated once, with opaque
+//! The openraft integration layer. openraft's generic types are instantiated once, with opaque
 //! commands and results.
 
 mod append_order;

@@ -42,8 +42,8 @@ use crate::{LogPosition, RaftTransport, SnapshotSource};
 pub(crate) struct Network {
     group: GroupId,
     transport: Arc<dyn RaftTransport>,
-    /// Timeout of an append with entries, which may have to wait for a slow disk. Heartbeats have a
-    /// shorter timeout.
+    /// Timeout for appends that carry entries, which may have to wait for a slow disk. Heartbeats
+    /// have a shorter timeout.
     append_timeout: Duration,
     /// Whether this member uses lease reads when it is the leader. The setting is sent to its
     /// followers.
@@ -52,7 +52,7 @@ pub(crate) struct Network {
     answered: Arc<Mutex<Answered>>,
 }
 
-/// Latest response of each member to the appends of one leader in one term.
+/// Each follower's latest append response, scoped to one leader and term.
 #[derive(Default)]
 struct Answered {
     vote: Option<StoredVote>,
@@ -204,7 +204,7 @@ pub(crate) struct Connection {
     purpose: Purpose,
 }
 
-/// Purpose of a connection's appends.
+/// Kind of appends that a connection carries.
 #[derive(Debug, Clone, Copy)]
 enum Purpose {
     /// Log entries, in order. They may have to wait for a slow disk.
@@ -214,12 +214,12 @@ enum Purpose {
     Heartbeat,
 }
 
-/// Reason why a message did not get a valid response.
+/// Error for a message that received no valid response.
 #[derive(Debug, thiserror::Error)]
 #[error("{why}")]
 pub(crate) struct Unanswered {
     why: String,
-    /// Whether a retry is pointless, because the other member will refuse this message every time.
+    /// Whether the failure is permanent: the peer will reject every retry of this message.
     is_final: bool,
 }
 
@@ -233,7 +233,7 @@ const PIPELINE: usize = 8;
 /// Timeout for installing a snapshot. It is long, because the receiver commits a large database and
 /// renames two files, and a retry would start again from the beginning.
 const INSTALL: Duration = Duration::from_secs(600);
-/// Maximum number of attempts to send one part of a snapshot before the transfer fails.
+/// Maximum number of attempts to send a snapshot frame before the transfer fails.
 const FRAME_TRIES: u32 = 10;
 const FRAME_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -387,8 +387,8 @@ impl Connection {
         Ok(from_vote(state.vote))
     }
 
-    /// Sends a part of a snapshot, in up to [`FRAME_TRIES`] attempts. Without retries, one lost
-    /// message would waste all parts that have already been sent.
+    /// Sends a snapshot frame, trying up to [`FRAME_TRIES`] times. Without retries, a single lost
+    /// message would restart the whole transfer.
     async fn retry_until(&self, method: u8, body: Bytes) -> Result<SnapshotState, Unanswered> {
         let mut pause = Duration::from_millis(50);
         let mut tries = 0;
@@ -434,8 +434,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         Ok(self.append(&rpc, None, option.soft_ttl()).await.map_err(unreachable)?)
     }
 
-    /// Sends several appends without waiting, so that the other member's disk is not idle while a
-    /// response is in transit.
+    /// Pipelines appends, so that the follower's disk is not idle while a response is in flight.
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,

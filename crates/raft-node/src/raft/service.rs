@@ -33,19 +33,19 @@ use crate::{LogPosition, SnapshotSink, StateMachine};
 
 pub(crate) const SERVICE_ID: u8 = 100;
 
-/// Parts of a running group that the service needs.
+/// Per-group state used by the service.
 pub(crate) struct GroupEntry {
     pub(crate) me: u64,
     pub(crate) raft: Raft,
     pub(crate) machine: Arc<dyn StateMachine>,
-    /// Snapshot that is being received. The lock is held while a frame is stored, so that frames
-    /// are stored one at a time.
+    /// Incoming snapshot. The lock is held while a frame is stored, so that frames are stored one
+    /// at a time.
     pub(crate) incoming: Mutex<Option<Incoming>>,
     append_order: AppendOrder,
     contact: Arc<LeaderContact>,
     wal: Wal,
-    /// Time until which this member does not vote after a restart. It may have granted its leader a
-    /// lease before the restart, and no longer knows when that lease expires.
+    /// After a restart, this member withholds its vote until this time. It may have granted its
+    /// leader a lease before the restart, and no longer knows when that lease expires.
     silent_until: Instant,
 }
 
@@ -109,8 +109,8 @@ impl RaftService {
         let append: Append<'_> = decode(body)?;
         let entries = wire::unpack(body, append.entries)
             .ok_or_else(|| refused("the entries are truncated"))?;
-        // Check the order here, because Raft relies on it and the log would store the entries as
-        // they are.
+        // Validate the entry order here: Raft relies on it, and the log would store the entries
+        // unchecked.
         if !wire::are_in_order(append.previous, &entries) {
             return Err(refused("the entries are not in order"));
         }
@@ -280,7 +280,7 @@ impl RaftService {
             return Err(refused("unknown snapshot transfer"));
         };
         if (incoming.next, incoming.crc32c) != (finish.frames, finish.crc32c) {
-            return Err(refused("the received frames differ from the sent ones"));
+            return Err(refused("the received frames do not match those sent"));
         }
         let wire::SnapshotBegin { vote, progress, .. } = incoming.vote;
         let meta = from_progress(&progress)
@@ -345,7 +345,7 @@ impl GroupEntry {
                 self.raft.runtime_config().elect(true);
                 tracing::info!(
                     %group,
-                    "the leader has restored the lost log entries; this member votes again"
+                    "the leader has restored the lost log entries; this member can vote again"
                 );
             }
         }

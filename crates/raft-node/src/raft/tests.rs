@@ -1,4 +1,4 @@
-//! Tests a member's responses to single messages.
+//! Tests a member's responses to individual messages.
 
 use std::time::Duration;
 
@@ -96,8 +96,8 @@ async fn a_restarted_member_does_not_vote_until_a_forgotten_lease_has_expired() 
 }
 
 /// The leader knows that this member has synced entries up to 9. The first message that reveals
-/// their loss may be a heartbeat or an append with entries. Leaders of earlier releases report the
-/// last acknowledged entry only in heartbeats.
+/// their loss may be a heartbeat or an append with entries. Leaders running earlier releases report
+/// the last acknowledged entry only in heartbeats.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_that_lost_synced_entries_does_not_vote_until_they_are_restored() {
     let stream = |number| Some(StreamPosition { stream: 7, number });

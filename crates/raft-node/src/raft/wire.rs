@@ -17,8 +17,8 @@ pub(super) const SNAPSHOT_FINISH: u8 = 7;
 // Method 8 is retired. It asked the leader for a read index.
 pub(super) const GET_VOTE: u8 = 9;
 
-/// Receiver of a message. A member with another id refuses the message, because the endpoint may
-/// now belong to another member.
+/// Intended recipient of a message. A member with a different id rejects the message, because the
+/// endpoint may have been reassigned.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 pub(super) struct Address {
     #[n(0)]
@@ -55,8 +55,8 @@ pub(super) struct Append<'a> {
     pub(super) acknowledged: Option<LogPosition>,
 }
 
-/// Position of an append in its stream. Appends are processed in the order of their numbers, from
-/// zero, regardless of the order in which they arrive.
+/// Position of an append in its stream. Appends are processed in sequence number order, starting at
+/// zero, regardless of arrival order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 pub(super) struct StreamPosition {
     #[n(0)]
@@ -143,7 +143,7 @@ pub(super) struct SnapshotFrame<'a> {
     pub(super) to: Address,
     #[n(1)]
     pub(super) transfer: u64,
-    /// Number of the frame, from zero. A repeated frame is stored once.
+    /// Zero-based frame number. Duplicate frames are stored only once.
     #[n(2)]
     pub(super) number: u64,
     #[n(3)]
@@ -193,7 +193,7 @@ pub(super) struct CurrentVote {
 
 const ENTRY_HEAD: usize = 28;
 
-/// Encodes entries one after another: index, term, leader (8 bytes each), length (4), payload; all
+/// Encodes entries back to back: index, term, leader (8 bytes each), length (4), payload; all
 /// little-endian.
 pub(super) fn pack(entries: &[(LogPosition, Bytes)]) -> Vec<u8> {
     let mut packed =

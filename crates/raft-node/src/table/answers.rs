@@ -1,5 +1,5 @@
 //! Stores the results of recent requests as rows. Members replicate them and include them in
-//! snapshots, so every member recognizes repeated requests.
+//! snapshots, so every member can deduplicate retries.
 //!
 //! The results are in the reserved table 255: slot (log index mod [`SLOTS`], 2 bytes, big-endian) →
 //! request id, index, result. A new result replaces the previous one in its slot. A request that is
@@ -31,8 +31,8 @@ struct AnswerRow {
     answer: Vec<u8>,
 }
 
-/// Rows of [`ANSWERS`] by request id. The map is never iterated, because the order of a `HashMap`
-/// is not deterministic.
+/// Rows of [`ANSWERS`] by request id. The map is never iterated, because `HashMap` order is
+/// nondeterministic.
 #[derive(Debug, Default)]
 pub(super) struct AnswerCache {
     by_request: HashMap<RequestId, (LogIndex, Bytes)>,

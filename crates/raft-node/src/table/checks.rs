@@ -1,10 +1,10 @@
-//! Checks the invariants of a few rows at a time.
+//! Incrementally checks row invariants.
 //!
 //! A pass covers all rows once. The steps go round-robin through the tables that still have
-//! unchecked rows. If there are only a few rows, the pass also checks the invariants that span
-//! several rows, such as sums.
+//! unchecked rows. If there are only a few rows, the pass also checks cross-row invariants, such as
+//! sums.
 //!
-//! Violations are reported, but this member continues. Stopping it would not help, because the
+//! Violations are reported, but this member keeps running. Stopping it would not help, because the
 //! other members have the same rows.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -15,13 +15,13 @@ use tables::{ReadTables, StorageFault, Table, Visit};
 use super::store::Hex;
 use crate::Core;
 
-/// Number of rows that one step reads. Reading them takes about a millisecond.
+/// Rows read per step (about a millisecond of work).
 const ROWS: usize = 128;
-/// Maximum total size of the tables, in bytes, for checks of the invariants that span several rows.
-/// Such a check takes less than a second.
+/// Maximum total table size, in bytes, for which cross-row invariants are checked. At this size,
+/// the check takes under a second.
 const MAX_WHOLE: usize = 4 << 20;
-/// Maximum number of broken rows to remember. Further broken rows are only logged and counted in
-/// the metrics.
+/// Maximum number of broken rows to track. Further broken rows are only logged and counted in the
+/// metrics.
 const MAX_REMEMBERED: usize = 100;
 
 #[derive(Debug, Default)]
@@ -31,14 +31,13 @@ pub(super) struct Checks(Mutex<State>);
 struct State {
     /// Tables with rows that this pass has not checked yet. The next step uses the first one.
     unfinished: VecDeque<Table>,
-    /// Key at which the next step in a table begins. A table without an entry starts from the
-    /// beginning.
+    /// Resume key for each table. A table without an entry starts from the beginning.
     positions: BTreeMap<Table, Vec<u8>>,
     /// Descriptions of the rows that violated an invariant when they were last read.
     broken: BTreeMap<(Table, Vec<u8>), String>,
     /// Tables that could not be read completely in their last pass.
     unreadable: BTreeMap<Table, String>,
-    /// Violated invariants that span several rows, as of the last time they were checked.
+    /// Cross-row violations found by the most recent check.
     broken_sums: Vec<String>,
 }
 
@@ -71,7 +70,7 @@ impl Checks {
         !state.unfinished.is_empty()
     }
 
-    /// Describes the invariants that are still violated. `None` means that there are none.
+    /// Describes the outstanding violations, if any.
     pub(super) fn violations(&self) -> Option<String> {
         let state = self.0.lock();
         if let Some((table, what)) = state.unreadable.first_key_value() {
@@ -93,8 +92,8 @@ impl Checks {
     }
 }
 
-/// Checks the invariants that span several rows. Returns `None` if there are too many rows, or if
-/// their size cannot be determined. The steps of the pass report unreadable tables.
+/// Checks cross-row invariants. Returns `None` if there are too many rows, or if their size cannot
+/// be determined. Unreadable tables are reported by the per-row steps.
 fn check_all(core: &impl Core, rows: &impl ReadTables) -> Option<Vec<String>> {
     if !is_small(core, rows).ok()? {
         return None;
@@ -128,8 +127,7 @@ impl State {
         self.broken_sums = found;
     }
 
-    /// Checks the broken rows of a table again. Rows that are now valid or have been deleted are
-    /// removed from the list.
+    /// Rechecks a table's broken rows and forgets any that have been fixed or deleted.
     fn recheck_broken(&mut self, core: &impl Core, rows: &impl ReadTables, table: Table) {
         let is_broken = |key: &[u8]| match rows.get(table, key) {
             Ok(Some(value)) => !matches!(row_violations(core, rows, table, key, &value), Ok(None)),
@@ -175,7 +173,7 @@ impl State {
                 table = table.name,
                 from = %Hex(&from),
                 %fault,
-                "cannot read the rows of a table"
+                "cannot read table rows"
             );
             metrics::counter!("invariant_violations_total", "table" => table.name).increment(1);
         }

@@ -1,4 +1,4 @@
-//! Remembers the first fault, after which the state machine refuses all work.
+//! Latches the first fault, after which the state machine rejects all operations.
 
 use parking_lot::Mutex;
 use tables::StorageFault;

@@ -1,4 +1,5 @@
-//! Reads several layers as one table: in-memory changes, newest first, on top of the rows on disk.
+//! Presents a merged view of several layers: in-memory changes, newest first, on top of the rows on
+//! disk.
 
 use tables::{ReadTables, StorageFault, Table, Visit, Visitor, WriteTables};
 
@@ -103,8 +104,8 @@ impl<'a> Merge<'a> {
         }
     }
 
-    /// Passes the smallest row that is not deleted to the visitor. Returns `None` if there is no
-    /// such row.
+    /// Passes the live row with the smallest key to the visitor. Returns `None` if there is no such
+    /// row.
     fn visit_row(
         &mut self,
         visit: &mut Visitor<'_>,
@@ -126,13 +127,13 @@ impl<'a> Merge<'a> {
             if let Visit::SeekTo(target) = &next
                 && target.as_slice() <= &key[1..]
             {
-                return Err(StorageFault("the visitor of a scan tried to go backwards".to_owned()));
+                return Err(StorageFault("a scan visitor attempted to seek backwards".to_owned()));
             }
             return Ok(Some(next));
         }
     }
 
-    /// Moves all layers past the smallest key.
+    /// Advances all layers past the smallest key.
     fn step(&mut self) -> Result<(), StorageFault> {
         let Some(Least::Changed { key, .. }) = self.least() else { return self.disk.advance() };
         for layer in &mut self.overlays {
@@ -143,7 +144,7 @@ impl<'a> Merge<'a> {
         if self.disk.key() == Some(key) { self.disk.advance() } else { Ok(()) }
     }
 
-    /// Moves each layer that is before `target` to its first row at or after `target`.
+    /// Advances each layer that is before `target` to its first row at or after `target`.
     fn seek(&mut self, target: &[u8]) -> Result<(), StorageFault> {
         for layer in &mut self.overlays {
             if layer.key().is_some_and(|key| key < target) {
@@ -154,7 +155,7 @@ impl<'a> Merge<'a> {
     }
 }
 
-/// Changes of one batch, and the state to which they are applied.
+/// A batch's pending changes and the base state underneath them.
 pub(super) struct Batch<'a> {
     pub(super) changes: Overlay,
     pub(super) below: Layers<'a>,

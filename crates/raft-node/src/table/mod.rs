@@ -1,4 +1,4 @@
-//! State machine that stores the tables of a core in redb, with a double buffer in memory.
+//! State machine that stores a core's tables in redb, with a double buffer in memory.
 //!
 //! Entries are applied to overlays in memory, where readers see them immediately. A flush freezes
 //! these overlays and writes them to disk in one transaction, together with the index of the last
@@ -118,7 +118,7 @@ impl<C: Core> TableMachine<C> {
         self.shared.stats.read()
     }
 
-    /// Hashes all currently stored rows without blocking anything.
+    /// Hashes all currently stored rows without blocking readers or writers.
     pub fn digest(&self) -> Result<StateDigest, StorageFault> {
         self.shared.flush()?;
         let pinned = self.shared.pin()?;
@@ -233,8 +233,8 @@ impl<C: Core> StateMachine for TableMachine<C> {
 
     fn check_some(&self) -> bool {
         let view = self.shared.view();
-        // Damage that only this check finds is reported as a violation and does not stop the state
-        // machine.
+        // Corruption found only by this check is reported as a violation and does not stop the
+        // state machine.
         let faults = Faults::default();
         self.shared
             .checks

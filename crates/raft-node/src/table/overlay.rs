@@ -5,7 +5,7 @@ use std::collections::btree_map;
 use std::ops::Bound;
 use std::sync::Arc;
 
-/// Returns the key that orders rows in all layers: the table's id, followed by the row's key.
+/// Returns the sort key used in all layers: the table id followed by the row key.
 pub(super) fn row_key(table: u8, key: &[u8]) -> Vec<u8> {
     let mut row = Vec::with_capacity(1 + key.len());
     row.push(table);

@@ -1,4 +1,4 @@
-//! State of a table machine that its snapshot sources and sinks share.
+//! State shared between a table machine and its snapshot sources and sinks.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -19,10 +19,9 @@ use crate::Progress;
 
 #[derive(Debug, Clone)]
 pub struct TableOptions {
-    /// Size of the cache for pages read from disk.
+    /// Page cache size, in bytes.
     pub cache_bytes: usize,
-    /// Maximum size in bytes of applied changes that have not been flushed. Above it, `apply` waits
-    /// for a flush.
+    /// Limit on applied but unflushed bytes. Above this limit, `apply` waits for a flush.
     pub overlay_bytes: u64,
 }
 
@@ -32,14 +31,13 @@ impl Default for TableOptions {
     }
 }
 
-/// Parts of the machine that snapshot sources and sinks need.
+/// State shared with snapshot sources and sinks.
 pub(super) struct Shared {
     pub(super) path: PathBuf,
     pub(super) options: TableOptions,
     /// Locked only briefly, to copy or replace the view.
     pub(super) current: RwLock<Current>,
-    /// Held during a flush or the installation of a snapshot. Lock it before `current`, never after
-    /// it.
+    /// Held while flushing or installing a snapshot. Must be acquired before `current`.
     pub(super) flushing: Mutex<()>,
     /// Cached request results as of the applied state. They are used only by `apply` and by
     /// snapshot installation, which never run concurrently.
@@ -64,7 +62,7 @@ pub(super) struct View {
     pub(super) active: Overlays,
     pub(super) frozen: Overlays,
     pub(super) pinned: Arc<Pinned>,
-    /// Progress of the state that consists of `active`, `frozen` and `pinned`.
+    /// Apply progress of `active`, `frozen` and `pinned` combined.
     pub(super) progress: Arc<Progress>,
 }
 
@@ -120,8 +118,8 @@ impl Shared {
             self.unflushed.store(0, Ordering::Relaxed);
             (view.frozen.clone(), Arc::clone(&view.progress), Arc::clone(store))
         };
-        // After a failed commit, the content of the disk is unknown. The fault is therefore
-        // permanent, and nothing is retried.
+        // After a failed commit, the on-disk state is unknown. The fault is therefore permanent,
+        // and nothing is retried.
         let pinned =
             self.faults.note(store.commit(&frozen, &progress).and_then(|()| store.pin()))?;
         assert_eq!(

@@ -1,4 +1,4 @@
-//! Converts the state of a table machine to a stream of frames and back.
+//! Serializes a table machine's state to and from a stream of frames.
 //!
 //! A frame contains rows in key order: key length (4 bytes, little-endian), key, value length,
 //! value. Values are sent as they are stored, with their checksums, which the receiver verifies
@@ -15,8 +15,8 @@ use super::shared::Shared;
 use super::store::{BulkInsert, Cursor, Pinned, Store, unseal};
 use crate::{Progress, SnapshotSink, SnapshotSource};
 
-/// Size of a frame, in bytes. It is large enough to make the cost per frame negligible, and small
-/// enough that many frames fit into memory.
+/// Frame size in bytes: large enough to amortize per-frame overhead, yet small enough that many
+/// frames fit in memory.
 const FRAME: usize = 1 << 20;
 
 pub(super) struct TableSource {
@@ -62,7 +62,7 @@ impl SnapshotSource for TableSource {
     }
 }
 
-/// Builds a new file next to the current one, and replaces the current one at the end.
+/// Builds a new file alongside the current one and swaps it in on `finish`.
 pub(super) struct TableSink {
     shared: Arc<Shared>,
     incoming: Incoming,
@@ -70,15 +70,15 @@ pub(super) struct TableSink {
     filling: BulkInsert,
 }
 
-/// File under construction. Its name is unique to the transfer, because an earlier transfer may
-/// still be installing its own file. Dropping this value deletes the file, unless the file was
-/// renamed to its final name.
+/// Partially received snapshot file. Its name is unique to the transfer, because an earlier
+/// transfer may still be installing its own file. Dropping this value deletes the file, unless the
+/// file was renamed to its final name.
 struct Incoming(PathBuf);
 
 impl Drop for Incoming {
     fn drop(&mut self) {
         if let Err(error) = discard(&self.0) {
-            tracing::warn!(%error, "cannot delete the file of an unfinished snapshot");
+            tracing::warn!(%error, "cannot delete a partially received snapshot file");
         }
     }
 }
@@ -101,7 +101,7 @@ impl TableSink {
     }
 }
 
-/// Deletes the files of transfers that were interrupted in an earlier run.
+/// Deletes files left behind by transfers interrupted in a previous run.
 pub(super) fn discard_incoming(path: &Path) -> Result<(), StorageFault> {
     let folder =
         path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
@@ -161,7 +161,7 @@ impl SnapshotSink for TableSink {
 }
 
 fn take_part<'f>(rest: &mut &'f [u8]) -> Result<&'f [u8], StorageFault> {
-    let garbled = || StorageFault("a snapshot frame ends within a row".to_owned());
+    let garbled = || StorageFault("a snapshot frame ends mid-row".to_owned());
     let (length, behind) = rest.split_first_chunk::<4>().ok_or_else(garbled)?;
     let (part, behind) =
         behind.split_at_checked(u32::from_le_bytes(*length) as usize).ok_or_else(garbled)?;

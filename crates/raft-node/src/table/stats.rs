@@ -2,12 +2,12 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Number of disk reads since startup, for metrics and for tests that limit the cost of a query.
+/// Number of disk reads since startup, for metrics and for tests that assert a bound on query cost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ScanStats {
-    /// Tree descents: reads of single rows, starts of scans, and jumps within them.
+    /// Tree descents: point reads, scan starts and seeks within scans.
     pub seeks: u64,
-    /// Rows that scans have visited.
+    /// Rows visited by scans.
     pub rows: u64,
 }
 

@@ -1,4 +1,4 @@
-//! Rows on disk, in a redb file in which every value has its own checksum.
+//! On-disk row storage: a redb file with per-value checksums.
 //!
 //! redb does not verify its pages when it reads them, so the CRC32C over table, key and value is
 //! checked for each row. redb may panic on a damaged page; that and every other failure becomes a
@@ -98,8 +98,8 @@ impl Store {
         })
     }
 
-    /// Returns the current rows for reading. redb does not reuse the pages of these rows as long as
-    /// the returned value exists.
+    /// Pins the current rows for reading. redb does not reuse their pages until the returned value
+    /// is dropped.
     pub(super) fn pin(&self) -> Result<Pinned, StorageFault> {
         let (rows, progress) = guarded("pinning the tables", || {
             let transaction = self.database.begin_read()?;
@@ -156,9 +156,9 @@ fn has_tables(database: &Database) -> Result<bool, redb::Error> {
     }
 }
 
-/// Starts a transaction that is on disk when its commit returns. With quick repair, a large file
-/// can be opened immediately after a crash, without checking the whole file. This costs a second
-/// sync for each commit, but nothing waits for that sync.
+/// Starts a transaction that is durable on commit. With quick repair, a large file can be opened
+/// immediately after a crash, without checking the whole file. This costs a second sync for each
+/// commit, but nothing waits for that sync.
 fn begin(database: &Database) -> Result<WriteTransaction, redb::Error> {
     let mut transaction = database.begin_write()?;
     transaction.set_durability(Durability::Immediate)?;
@@ -259,7 +259,7 @@ fn range(
     })
 }
 
-/// Position among the rows of a [`Pinned`].
+/// Cursor over the rows of a [`Pinned`].
 pub(super) struct Cursor<'p> {
     pinned: &'p Pinned,
     end: Option<Vec<u8>>,
@@ -297,7 +297,8 @@ impl Cursor<'_> {
         Ok(())
     }
 
-    /// Moves to the first row at or after `target`, in single steps if it is near.
+    /// Advances to the first row at or after `target`, stepping instead of seeking if the target is
+    /// close.
     pub(super) fn forward_to(&mut self, target: &[u8]) -> Result<(), StorageFault> {
         for _ in 0..Self::STEPS_BEFORE_SEEK {
             match self.key() {

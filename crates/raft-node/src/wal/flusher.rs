@@ -53,8 +53,7 @@ struct Batch {
 /// Locations of written frames, which are recorded in the index after the sync.
 type FrameLocations = Vec<(GroupId, LogPosition, FrameLocation)>;
 
-/// Work of one batch. It is taken under a single lock, so that it describes a consistent state of
-/// the index.
+/// Work for one batch, collected under a single lock so that it reflects a consistent index state.
 struct Taken {
     operations: VecDeque<Operation>,
     committed: BTreeMap<GroupId, LogPosition>,
@@ -66,8 +65,8 @@ struct Taken {
     leaving: Option<(Arc<Segment>, Vec<EntryToMove>)>,
 }
 
-/// Maximum number of payload bytes that one batch moves out of the oldest segment. It is low,
-/// because all operations of the batch also have to wait until these bytes are written.
+/// Maximum number of payload bytes that one batch moves out of the oldest segment. Kept low because
+/// every operation in the batch waits for these bytes to be written.
 const MOVED_AT_ONCE: u64 = 1 << 20;
 
 /// Idle time after which the sync marker is itself synced.
@@ -83,7 +82,7 @@ impl Flusher {
     pub(super) fn run(self) {
         let shared = Arc::clone(&self.shared);
         if catch_unwind(AssertUnwindSafe(|| self.work())).is_err() {
-            shared.fail("the thread that writes the log panicked", VecDeque::new());
+            shared.fail("the log flusher thread panicked", VecDeque::new());
         }
     }
 
@@ -183,8 +182,8 @@ impl Flusher {
             }
         }
         for (group, at) in committed {
-            // Skip groups that have been removed in the meantime, because a checkpoint would bring
-            // them back.
+            // Skip groups that have been removed in the meantime, because a checkpoint would
+            // resurrect them.
             if self.writer.heads.contains_key(group) {
                 self.writer.note(*group, &Note::Committed(*at))?;
             }
@@ -249,7 +248,7 @@ fn unused_segments(index: &Index, current: u64) -> Vec<u64> {
         .collect()
 }
 
-/// Write position, and the state that is needed to continue from it.
+/// Write position and the state needed to keep appending.
 pub(super) struct Writer {
     options: WalOptions,
     segment: Arc<Segment>,
@@ -268,7 +267,7 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    /// Continues at the end of an earlier run's log, or in the first segment of a new log.
+    /// Resumes at the end of an existing log, or starts the first segment of a new one.
     pub(super) fn start(
         options: WalOptions,
         tail: Option<Tail>,
@@ -317,7 +316,7 @@ impl Writer {
         } else {
             self.moment.run += 1;
             self.put_note(GroupId(0), &Note::Open);
-            // Write the state of every group again. The first batch of the segment contains it, but
+            // Checkpoint every group again, because the checkpoints in the segment's first batch
             // may have been torn.
             self.checkpoint();
         }
@@ -401,7 +400,7 @@ impl Writer {
         )))
     }
 
-    /// Seals this segment durably, and begins the next one with the state of every group.
+    /// Durably seals this segment and starts the next with a checkpoint of every group.
     fn roll_over(&mut self) -> io::Result<()> {
         self.put_note(GroupId(0), &Note::Seal);
         self.sync()?;
@@ -471,7 +470,7 @@ impl Writer {
 /// longer than a sync.
 pub(super) struct Preparer {
     dir: std::path::PathBuf,
-    /// Dropped to end the thread.
+    /// Dropping this sender stops the thread.
     orders: Option<mpsc::Sender<Order>>,
     ready: mpsc::Receiver<io::Result<Segment>>,
     thread: Option<std::thread::JoinHandle<()>>,
@@ -480,11 +479,11 @@ pub(super) struct Preparer {
 }
 
 impl Drop for Preparer {
-    /// Waits for the thread, because nothing may change in the directory after the log is closed.
+    /// Joins the thread, because nothing may change in the directory after the log is closed.
     fn drop(&mut self) {
         self.orders = None;
         if self.thread.take().is_some_and(|thread| thread.join().is_err()) {
-            tracing::error!("the thread that prepares segments panicked");
+            tracing::error!("the segment preallocation thread panicked");
         }
     }
 }
@@ -538,7 +537,7 @@ impl Preparer {
         let next = self
             .ready
             .recv()
-            .map_err(|_| io::Error::other("the thread that prepares segments has ended"))??;
+            .map_err(|_| io::Error::other("the segment preallocation thread has exited"))??;
         // Only one segment is requested at a time, so no number is skipped. With a gap in the
         // numbers, the log could not be opened.
         assert_eq!(
@@ -550,7 +549,7 @@ impl Preparer {
     }
 
     fn delete(&self, segment: &Segment) {
-        // A segment that cannot be deleted only takes up space and makes the next start slower.
+        // A segment that cannot be deleted only wastes space and slows down the next startup.
         if let Err(error) = std::fs::remove_file(&segment.path) {
             tracing::warn!(segment = %segment.path.display(), %error, "cannot delete a segment");
         }

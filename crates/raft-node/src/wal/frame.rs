@@ -1,4 +1,4 @@
-//! Encodes one record of the log.
+//! Log record encoding.
 //!
 //! ```text
 //!  0  payload length  u32       24  index   u64   (entries; elsewhere 0)
@@ -39,7 +39,7 @@ pub(crate) struct StoredVote {
     pub(crate) committed: bool,
 }
 
-/// State of a group, without its entries.
+/// A group's log metadata.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct GroupHead {
     /// Id of this process's member. It never changes, because a member with a new id could vote
@@ -63,7 +63,7 @@ impl GroupHead {
     }
 }
 
-/// Record that is not an entry. Variant numbers are never reused.
+/// Control record, as opposed to a log entry. Variant numbers are never reused.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub(super) enum Note {
     #[n(0)]
@@ -99,7 +99,7 @@ pub(super) struct BatchPosition {
     pub(super) batch: u32,
 }
 
-/// Header of a frame.
+/// Frame header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Header {
     pub(super) group: GroupId,
@@ -174,7 +174,7 @@ impl Codec {
         at: LogPosition,
         payload: &[u8],
     ) {
-        // Segments are smaller than 4 GiB, and records that do not fit into one are refused
+        // Segments are smaller than 4 GiB, and records that do not fit into one are rejected
         // earlier.
         assert!(
             u32::try_from(payload.len()).is_ok(),

@@ -1,4 +1,4 @@
-//! In-memory index of all entries of all groups, which also caches recent entries.
+//! In-memory index of every group's log entries. Also caches recent entries.
 //!
 //! The index changes when an operation is queued, not when it is on disk, because Raft expects to
 //! read appended entries immediately. An entry that is not on disk yet is always in memory.
@@ -45,7 +45,7 @@ pub(super) struct GroupLog {
     bytes: u64,
 }
 
-/// Summary of a group's log that does not require reading it.
+/// Summary of a group's log, available without disk I/O.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct LogExtent {
     pub(crate) purged: Option<LogPosition>,
@@ -128,7 +128,7 @@ impl Live {
         let Some(location) = slot.location else { return };
         let (live, length) = (self.0.entry(location.segment).or_default(), slot.framed_length());
         // An entry's bytes are added when it is written to a segment, and removed when it leaves
-        // the segment. If the number were too low, a segment could be reused while it contains a
+        // the segment. If the count were too low, a segment could be reused while it contains a
         // live entry.
         assert!(
             *live >= length,
@@ -159,8 +159,7 @@ pub(super) struct Index {
     pub(super) groups: HashMap<GroupId, GroupLog>,
     pub(super) segments: BTreeMap<u64, Arc<Segment>>,
     pub(super) live: Live,
-    /// Entries on disk that are also in memory, oldest first, with the memory that each of them
-    /// uses.
+    /// Cached entries that are already on disk, oldest first, with their memory usage.
     cached: VecDeque<(GroupId, u64, u64)>,
     cached_bytes: u64,
     cache_limit: u64,
@@ -238,7 +237,7 @@ impl Index {
         }
     }
 
-    /// Removes all entries up to `upto`, which may be after the last one.
+    /// Removes all entries up to `upto`, which may be past the end of the log.
     pub(super) fn purge(&mut self, group: GroupId, upto: LogPosition) {
         let Some(log) = self.groups.get_mut(&group) else { return };
         let gone = (upto.index + 1).saturating_sub(log.first);

@@ -1,9 +1,9 @@
-//! Write-ahead log that all groups of a process share.
+//! Write-ahead log shared by all groups in a process.
 //!
-//! An operation changes the in-memory index when it is queued, in the order of the calls, and
-//! completes once its bytes are synced. Appends of all groups that are queued together share one
-//! write and one sync. The vote, purge point and member id of every group are written again at the
-//! start of each segment, so a segment without live entries can be deleted.
+//! An operation changes the in-memory index when it is queued, in call order, and completes once
+//! its bytes are synced. Appends that are queued together, from any group, share one write and one
+//! sync. The vote, purge point and member id of every group are rewritten at the start of each
+//! segment, so a segment without live entries can be deleted.
 //!
 //! A failed write or sync is fatal: all later operations fail, and the process must exit and read
 //! its log again.
@@ -70,7 +70,7 @@ impl Closing {
         // If a completion callback drops the last handle, this code runs in the flusher's own
         // thread, and a thread cannot join itself.
         if flusher.thread().id() != std::thread::current().id() && flusher.join().is_err() {
-            tracing::error!("the thread that writes the log panicked");
+            tracing::error!("the log flusher thread panicked");
         }
         *self.lock.lock() = None;
     }
@@ -113,7 +113,7 @@ impl Wal {
         let flusher = Flusher::new(Arc::clone(&shared), writer);
         let thread =
             std::thread::Builder::new().name("wal-flusher".to_owned()).spawn(move || flusher.run());
-        let thread = thread.map_err(OpenError::io("starting the thread that writes", dir))?;
+        let thread = thread.map_err(OpenError::io("starting the flusher thread for", dir))?;
         Ok(Self(Arc::new(Closing {
             shared,
             flusher: Mutex::new(Some(thread)),
@@ -121,7 +121,7 @@ impl Wal {
         })))
     }
 
-    /// Writes the queued operations and ends the writing thread. Later operations fail.
+    /// Writes the queued operations and stops the flusher thread. Later operations fail.
     pub(crate) fn close(&self) {
         self.0.close();
     }
@@ -131,7 +131,7 @@ impl Wal {
         self.0.shared.syncs.load(Ordering::Relaxed)
     }
 
-    /// Returns a channel that receives the reason once the log can no longer be written.
+    /// Returns a channel that receives the error if the log becomes unwritable.
     pub(crate) fn failure(&self) -> watch::Receiver<Option<String>> {
         self.0.shared.failure.subscribe()
     }
@@ -205,8 +205,7 @@ impl Wal {
     pub(crate) fn truncate_after(&self, group: GroupId, after: Option<u64>, done: Done) {
         self.queue(group, Change::Note(Note::Truncate(after)), Some(done), |index| {
             let committed = known(index, group)?.head.committed.map(|at| at.index);
-            // Raft never removes committed entries, so the request must come from an invalid
-            // leader.
+            // Raft never removes committed entries, so the request must come from a faulty leader.
             if committed > after {
                 return Err(format!(
                     "{group}: entries up to {committed:?} are committed and cannot be removed \
@@ -281,7 +280,7 @@ impl Wal {
         self.queue_with(group, done, |index| update(index).map(|()| change));
     }
 
-    /// Changes the index and queues the operation in one step.
+    /// Atomically updates the index and queues the operation.
     fn queue_with(
         &self,
         group: GroupId,
@@ -328,7 +327,7 @@ pub(crate) fn sync_parent(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Locks the directory, so that no other process uses it.
+/// Locks the directory against use by other processes.
 fn lock(dir: &Path) -> Result<File, OpenError> {
     let path = dir.join("lock");
     let file = OpenOptions::new().write(true).create(true).truncate(false).mode(0o600).open(&path);
@@ -336,7 +335,7 @@ fn lock(dir: &Path) -> Result<File, OpenError> {
     match file.try_lock() {
         Ok(()) => Ok(file),
         Err(std::fs::TryLockError::WouldBlock) => {
-            Err(OpenError::Config(format!("another process uses the log in {}", dir.display())))
+            Err(OpenError::Config(format!("another process is using the log in {}", dir.display())))
         }
         Err(std::fs::TryLockError::Error(error)) => Err(OpenError::io("locking", &path)(error)),
     }

@@ -1,4 +1,4 @@
-//! Operations for the thread that writes the log, and the state that it shares with the callers.
+//! The flusher thread's operation queue and the state it shares with callers.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -16,10 +16,10 @@ use crate::{LogPosition, OpenError};
 #[derive(Debug, Clone)]
 pub struct WalOptions {
     /// Segment size. Every segment with a live entry is read at startup, so smaller segments make
-    /// startup faster. However, they also cause more syncs, because each switch to the next segment
-    /// costs one.
+    /// startup faster. However, they also cause more syncs, because each segment rollover costs
+    /// one.
     pub segment_bytes: u64,
-    /// Memory for caching recent entries, which followers and the state machine read.
+    /// Size of the recent-entry cache, which serves replication and the state machine.
     pub cache_bytes: u64,
     /// Number of bytes by which the garbage on disk may exceed the live entries. Above this limit,
     /// the live entries of the oldest segment are moved to a new one, so that the old segment can
@@ -58,8 +58,8 @@ impl WalOptions {
 
 pub(crate) type Entries = Vec<(LogPosition, Bytes)>;
 
-/// Callback that receives the outcome of an operation. It is called once, usually on the thread
-/// that writes the log, so it must not block.
+/// Callback that receives the outcome of an operation. It is called once, usually on the flusher
+/// thread, so it must not block.
 pub(crate) type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
 
 pub(super) enum Change {
@@ -73,7 +73,7 @@ pub(super) struct Operation {
     pub(super) done: Option<Done>,
 }
 
-/// State that the handles of the log share with the thread that writes it.
+/// State shared between the log handles and the flusher thread.
 pub(super) struct Shared {
     pub(super) state: Mutex<State>,
     pub(super) queued: Condvar,
@@ -84,7 +84,7 @@ pub(super) struct Shared {
 pub(super) struct State {
     pub(super) index: Index,
     pub(super) queue: VecDeque<Operation>,
-    /// Number of queued operations at which the writing thread is woken.
+    /// Queue length at which the flusher thread is woken.
     pub(super) wanted: usize,
     /// Commit positions to write with the next operation. They are not worth a sync of their own.
     pub(super) committed: BTreeMap<GroupId, LogPosition>,

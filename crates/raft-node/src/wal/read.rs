@@ -89,7 +89,8 @@ pub(super) struct EntryToMove {
     location: FrameLocation,
 }
 
-/// Returns live entries of one segment with about this many bytes in total, but at least one entry.
+/// Returns roughly `bytes` worth of live entries from a segment, and always at least one if any
+/// exist.
 pub(super) fn leaving(index: &Index, segment: u64, bytes: u64) -> Vec<EntryToMove> {
     let (mut left, mut entries) = (bytes, Vec::new());
     for (group, log) in &index.groups {

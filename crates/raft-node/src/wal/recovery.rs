@@ -1,4 +1,4 @@
-//! Reads the log at startup.
+//! Log recovery at startup.
 //!
 //! Every segment except the last one ends with a seal, and nothing is written to the next segment
 //! before the seal is synced. The last segment is read up to the first invalid frame. This frame is
@@ -22,10 +22,10 @@ use super::synced::{self, SyncedEnd};
 use super::window::{Frame, Window};
 use crate::{LogPosition, OpenError};
 
-/// Log left by an earlier run.
+/// Log state recovered from a previous run.
 pub(super) struct Recovered {
     pub(super) index: Index,
-    /// Last segment, and the position in it at which the log continues. `None` for a new log.
+    /// Last segment, and the offset at which appending resumes. `None` for a new log.
     pub(super) tail: Option<Tail>,
 }
 
@@ -70,7 +70,7 @@ fn damaged(dir: &Path, file: &Path, offset: u64, what: String) -> OpenError {
     OpenError::Damaged { dir: dir.to_path_buf(), file: file.to_path_buf(), offset, what }
 }
 
-/// Refuses a log that ends before the last recorded sync, because the missing records were
+/// Rejects a log that ends before the last recorded sync, because the missing records were
 /// acknowledged. Otherwise, logs a warning if the last write was incomplete and was discarded.
 fn check_end(
     dir: &Path,
@@ -142,8 +142,7 @@ struct End {
     offset: u64,
     moment: BatchPosition,
     sealed: bool,
-    /// Position of a frame whose batch was not written completely; `None` if there is no such
-    /// frame.
+    /// Offset of the frame at which a batch was torn, if any.
     torn_at: Option<u64>,
 }
 
@@ -284,7 +283,7 @@ impl Replay<'_> {
                 |what: String| OpenError::Mismatch { dir: self.dir.to_path_buf(), group, what };
             let Some(head) = head else {
                 return Err(mismatch(
-                    "the log has entries of a group without a start record".to_owned(),
+                    "the log has entries for a group with no start record".to_owned(),
                 ));
             };
             let first = head.purged.map_or(0, |purged| purged.index + 1);

@@ -1,4 +1,4 @@
-//! Truncates a damaged log at the first damage.
+//! Truncates a damaged log at the first corrupt record.
 //!
 //! The records after the damage were synced. They may contain entries that other members rely on,
 //! and votes that must not be cast twice. A member that continues without them can help to elect a
@@ -25,7 +25,7 @@ pub struct WalRepair {
     /// File, byte offset and description of each damaged record. An inspection reports only the
     /// first one.
     pub damages: Vec<(PathBuf, u64, String)>,
-    /// Directory with the removed part of the log, if there is one.
+    /// Directory in which the truncated tail is preserved, if any.
     pub kept_in: Option<PathBuf>,
     /// Last entry of each group. Empty if the log cannot be read.
     pub groups: Vec<(GroupId, LogIndex)>,
@@ -37,8 +37,8 @@ pub struct WalRepair {
 /// Maximum number of truncations. Each one may reveal further damage.
 const CUTS: usize = 64;
 
-/// Inspects the log of a stopped process. With `cut`, truncates the log at the first damage, and
-/// lets members that lack entries vote again.
+/// Inspects the log of a stopped process. With `cut`, truncates the log at the first corrupt
+/// record, and lets members that lack entries vote again.
 pub fn repair_wal(dir: &Path, cut: bool) -> Result<WalRepair, OpenError> {
     let found = repair(dir, cut)?;
     if cut && !found.missing.is_empty() {
@@ -120,7 +120,7 @@ fn cut_off(dir: &Path, kept: &Path, file: &Path, offset: u64) -> io::Result<()> 
         file.write_all_at(&vec![0; usize::try_from(length).unwrap_or(0)], offset)?;
         file.sync_all()?;
     }
-    // The sync marker refers to the removed part.
+    // The sync marker points into the truncated tail.
     synced::remove(dir)?;
     sync_dir(kept)?;
     sync_dir(dir)

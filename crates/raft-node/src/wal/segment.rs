@@ -40,7 +40,7 @@ fn spare_path(dir: &Path, sequence: u64) -> PathBuf {
     dir.join(format!("spare-{sequence:016x}.seg"))
 }
 
-/// Kind of a file in the log's directory, according to its name.
+/// Type of a file in the log directory, inferred from its name.
 pub(super) enum Name {
     Segment(u64),
     /// Unfinished segment that a crash left behind.
@@ -116,8 +116,7 @@ impl Segment {
         Ok(Self { sequence, size, path, file, codec: Codec::new(salt) })
     }
 
-    /// Opens a segment of an earlier run. Returns `None` if its header is damaged or the file is
-    /// too short.
+    /// Opens an existing segment. Returns `None` if its header is damaged or the file is too short.
     pub(super) fn open(path: PathBuf, sequence: u64) -> io::Result<Option<Self>> {
         let file = OpenOptions::new().read(true).write(true).open(&path)?;
         let mut bytes = [0; HEADER_BYTES];

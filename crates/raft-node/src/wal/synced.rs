@@ -1,11 +1,11 @@
-//! The sync marker, a separate file that records up to which byte the log has been synced.
+//! The sync marker, a separate file that records how far the log has been synced.
 //!
 //! If the last records of a log are incomplete, there are two possible causes. Either a crash
 //! interrupted the write, so the records were never acknowledged. Or the records were damaged
 //! later, so acknowledged operations are lost. The log itself cannot distinguish the two cases, so
 //! after each sync, the marker is updated. Syncing the marker as well would double the number of
-//! syncs, so it is synced only when the log is idle. The latest marker therefore survives a crash
-//! of the process, but a power failure can bring back an older one.
+//! syncs, so it is synced only when the log is idle. The latest marker therefore survives a process
+//! crash, but a power failure can bring back an older one.
 //!
 //! ```text
 //!  0  magic  "TRXSYNCD"       16  offset after the last synced frame  u64

@@ -117,8 +117,8 @@ fn appends_that_meet_share_a_sync() {
     let before = wal.syncs();
     let (done, waiting) = mpsc::channel();
     {
-        // While this lock is held, the writing thread cannot take operations. Once the lock is
-        // released, it takes all of them at once.
+        // Holding this lock keeps the flusher thread from dequeuing operations. On release, it
+        // takes them all as one batch.
         let mut state = wal.0.shared.state.lock();
         for index in 0..50 {
             for group in [GROUP, OTHER] {
@@ -293,7 +293,7 @@ fn check_and_continue(dir: &TempDir) -> u64 {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
 
-    /// A log that is cut off anywhere, within a frame or between frames, keeps all complete frames.
+    /// A log truncated anywhere, within a frame or between frames, keeps all complete frames.
     #[test]
     fn a_log_cut_off_at_any_byte_can_be_opened(cut in 0.0..1.0_f64) {
         let (dir, path, end) = written(6);
@@ -595,7 +595,7 @@ fn a_segment_with_a_torn_first_batch_contains_the_state_of_every_group() {
     assert_eq!(open(&dir).head(OTHER).expect("known").vote, Some(vote));
 }
 
-/// Appends entries until the log continues in a new segment. Returns the number of entries.
+/// Appends entries until the log rolls over to a new segment. Returns the number of entries.
 fn fill_a_segment(dir: &TempDir, wal: &Wal, group: GroupId) -> u64 {
     let sequence = wal.0.shared.state.lock().index.segments.len() as u64 + 1;
     let path = dir.path().join(format!("wal-{sequence:016x}.seg"));

@@ -1,4 +1,4 @@
-//! Reads a segment from start to end through a small buffer.
+//! Reads a segment sequentially through a small buffer.
 //!
 //! The whole segment is never in memory at once, because opening a log must not take more memory
 //! than writing it.
@@ -9,7 +9,7 @@ use std::os::unix::fs::FileExt;
 use super::frame::{HEADER, Header, Note};
 use super::segment::Segment;
 
-/// Buffer size. It is large enough that the number of reads does not matter.
+/// Buffer size, large enough to amortize the per-read overhead.
 const BYTES: usize = 1 << 20;
 /// Number of bytes that a search examines at a time. All-zero ranges are skipped.
 const STRETCH: usize = 4096;
@@ -25,7 +25,7 @@ pub(super) struct Window<'s> {
 /// Complete frame. If it contains an entry, the payload is omitted.
 pub(super) struct Frame {
     pub(super) header: Header,
-    /// `None` for the frame of an entry.
+    /// `None` for entry frames.
     pub(super) note: Option<Note>,
 }
 

@@ -1,4 +1,4 @@
-//! Tests of a group with one member, on a real disk.
+//! Single-member group tests on a real disk.
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -1,5 +1,5 @@
-//! Tests of the public interface: groups with one member on a disk, and with several over a network
-//! that can be partitioned.
+//! Public API tests: single-member groups on disk, and multi-member groups over a partitionable
+//! network.
 
 mod alone;
 mod members;

@@ -1,4 +1,4 @@
-//! Tests of groups with several members, over a network that can be partitioned.
+//! Multi-member group tests over a partitionable network.
 
 use std::time::{Duration, Instant};
 
@@ -228,7 +228,7 @@ async fn messages_of_other_roles_and_for_other_members_are_refused() {
     cluster.leader().await.set("a", "1").await;
     let follower = cluster.follower().await.group.me().0;
     cluster.stop(follower).await;
-    // Another process now uses this endpoint. It is not the member that the group knows.
+    // An unrelated process, not the original member, now listens on this endpoint.
     let config = quick(&cluster.dir.path().join("stranger"));
     let stranger =
         Member::start(config, 99, cluster.network.transport(endpoint(follower), PeerRole::Om))

@@ -1,4 +1,4 @@
-//! Tests how soon a lost leader is replaced, and by which members.
+//! Leader failover tests: how quickly a failed leader is replaced, and by which member.
 
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use types::{Endpoint, LogIndex, MemberId};
 
 use crate::support::{Cluster, Member, soon};
 
-/// Election timeout. It is so long that a test fails if an election has to wait for it.
+/// Election timeout, long enough that a test fails if an election has to wait for it.
 const ELECTION: std::ops::Range<Duration> = Duration::from_secs(1)..Duration::from_secs(20);
 
 fn use_long_timeouts(config: &mut HostConfig) {

@@ -125,8 +125,8 @@ impl Member {
         shutdown.start();
         assert!(shutdown.drained(Duration::from_secs(20)).await, "everything ends");
         drop((host, group));
-        // Wait until nothing refers to the state machine, because its files cannot be opened again
-        // before that. A message to another member may still be in progress.
+        // Wait for all references to the state machine to be dropped, because its files cannot be
+        // reopened until then. A message to another member may still be in flight.
         let deadline = soon();
         while Arc::strong_count(&machine) > 1 {
             assert!(Instant::now() < deadline, "the state machine is still in use");
@@ -204,7 +204,7 @@ impl Cluster {
         cluster
     }
 
-    /// Starts a member, for the first time or again.
+    /// Starts or restarts a member.
     pub(crate) async fn restart(&mut self, id: u64) {
         let mut config = quick(&self.folder(id));
         let transport =

@@ -22,9 +22,9 @@ use tokio::sync::{Semaphore, watch};
 use types::{ClusterId, Endpoint, RequestId, Timestamp};
 
 pub const SERVICE: u8 = 40;
-/// Method that returns the request.
+/// Method that echoes the request.
 pub const ECHO: u8 = 1;
-/// Method that returns the request once the gate opens.
+/// Method that echoes the request once the gate opens.
 pub const GATED: u8 = 2;
 /// Method that panics.
 pub const PANIC: u8 = 3;
@@ -252,7 +252,7 @@ async fn carry(
     }
 }
 
-/// Returns the result and duration of some work.
+/// Runs `work` and returns its result and the elapsed time.
 pub async fn timed<T>(work: impl Future<Output = T>) -> (T, Duration) {
     let start = Instant::now();
     (work.await, start.elapsed())

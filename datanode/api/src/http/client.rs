@@ -26,7 +26,7 @@ use crate::{
     ReadRejected, WriteBlock, WriteRejected,
 };
 
-/// Calls datanodes over persistent connections, which clones share.
+/// HTTP client for datanodes. Clones share a pool of persistent connections.
 #[derive(Debug, Clone)]
 pub struct HttpBlocks {
     pool: Arc<Pool>,
@@ -34,7 +34,7 @@ pub struct HttpBlocks {
 
 /// Maximum length of a small response. The checksums of a 1 GiB block take 64 KiB.
 const MAX_ANSWER: usize = 1 << 20;
-/// Timeout for connecting, so that an unreachable host does not use up the time of the whole call.
+/// Connect timeout, which keeps an unreachable host from consuming the call's whole deadline.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl HttpBlocks {
@@ -42,8 +42,8 @@ impl HttpBlocks {
         Self { pool: Arc::new(Pool::new(dial)) }
     }
 
-    /// Sends a request and waits for the head of the response. If the datanode closed an idle
-    /// connection before the request was sent, retries once over a new connection.
+    /// Sends a request and waits for the response head. If the datanode closed an idle connection
+    /// before the request was sent, retries once over a new connection.
     async fn exchange<R>(
         &self,
         endpoint: &Endpoint,
@@ -73,7 +73,7 @@ impl HttpBlocks {
             };
             let mut connection = tokio::time::timeout(DIAL_TIMEOUT.min(cx.remaining()), dialing)
                 .await
-                .map_err(|_| unreachable("connecting took too long".to_owned()))?
+                .map_err(|_| unreachable("connection timed out".to_owned()))?
                 .map_err(|error| unreachable(error.to_string()))?;
             match tokio::time::timeout_at(deadline, connection.sender.try_send_request(request))
                 .await
@@ -133,7 +133,7 @@ impl HttpBlocks {
         let body = Limited::new(answer.into_body(), MAX_ANSWER).collect();
         let body = tokio::time::timeout_at(tokio::time::Instant::from_std(cx.deadline), body).await;
         let body = body
-            .map_err(|_| "the response was not complete by the deadline".to_owned())?
+            .map_err(|_| "timed out while reading the response body".to_owned())?
             .map_err(|error| error.to_string())?
             .to_bytes();
         self.pool.keep(connection);
@@ -177,7 +177,7 @@ fn full(body: Bytes) -> RequestBody {
     Full::new(body).map_err(|never| match never {}).boxed_unsync()
 }
 
-/// Bytes of a response. Once all of them have been read, the connection returns to the pool.
+/// Response body stream. The connection returns to the pool once the body is fully read.
 struct AnswerStream {
     body: Incoming,
     connection: Option<Connection>,

@@ -16,9 +16,9 @@
 //! - `trioxide-content`: `inline` or `streamed`
 //! - `trioxide-checksums`: base64url of little-endian `u32`s
 //!
-//! The `trioxide-outcome` of a response says what its body is: the result (`done`), or a failure as
-//! in [`CallError`](rpc::CallError). The body of a request or a response is incomplete if it is
-//! shorter than its content length, or if it is chunked and its last chunk is missing.
+//! The `trioxide-outcome` response header identifies the body: the result (`done`), or a failure as
+//! in [`CallError`](rpc::CallError). A request or response body is incomplete if it is shorter than
+//! its content length, or if it is chunked and its last chunk is missing.
 //!
 //! [`BlockAccess`]: crate::BlockAccess
 //! [`BlockPut`]: crate::BlockPut

@@ -16,7 +16,7 @@ use super::Dial;
 
 pub(super) type RequestBody = UnsyncBoxBody<Bytes, std::io::Error>;
 
-/// Maximum number of idle connections that are kept for one endpoint.
+/// Maximum number of idle connections per endpoint.
 const MAX_IDLE: usize = 64;
 /// Idle timeout. The datanodes' timeout is longer, so that the client rarely uses a connection that
 /// is being closed.
@@ -32,8 +32,8 @@ struct Idle {
     since: Instant,
 }
 
-/// Connection in use. After a complete exchange, [`Self::keep`] returns it to the pool; otherwise
-/// it is closed.
+/// Checked-out connection. After a complete exchange, [`Self::keep`] returns it to the pool;
+/// otherwise it is closed.
 pub(super) struct Connection {
     pub(super) sender: SendRequest<RequestBody>,
     pub(super) is_reused: bool,
@@ -65,7 +65,7 @@ impl Pool {
             .await
             .map_err(std::io::Error::other)?;
         tokio::spawn(async move {
-            // Ignore the error: the caller that waits for a response receives it, too.
+            // Ignore the error: it is also reported to the caller awaiting the response.
             let _ = connection.await;
         });
         Ok(Connection { sender, is_reused: false, endpoint: endpoint.clone() })
@@ -82,8 +82,8 @@ impl Pool {
         }
     }
 
-    /// Returns the most recently used connection that is ready, so that connections that are not
-    /// needed can time out.
+    /// Returns the most recently used connection that is ready, so that surplus connections can
+    /// time out.
     fn idle_connection(&self, endpoint: &Endpoint) -> Option<SendRequest<RequestBody>> {
         let mut idle = self.idle();
         let kept = idle.get_mut(endpoint)?;

@@ -23,12 +23,12 @@ pub const CONTENT: HeaderName = HeaderName::from_static("trioxide-content");
 pub const CHECKSUMS: HeaderName = HeaderName::from_static("trioxide-checksums");
 pub const OUTCOME: HeaderName = HeaderName::from_static("trioxide-outcome");
 
-/// Error for a request that does not follow the protocol.
+/// Error for a malformed request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("malformed request: {0}")]
 pub struct BadRequest(pub &'static str);
 
-/// Content of a request's head. The rest of the request is its body.
+/// Parsed request head.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Head {
     pub call: Call,
@@ -313,7 +313,8 @@ impl From<WireNotApplied> for NotApplied {
     }
 }
 
-/// HTTP status of a rejection. Only people and proxies look at it; the client reads the body.
+/// HTTP status of a rejection. The status is only for humans and proxies; the client decodes the
+/// body.
 pub trait RejectionStatus {
     fn status(&self) -> StatusCode;
 }
@@ -392,7 +393,7 @@ pub fn answer_to_failure<R: for<'b> Decode<'b, ()>>(
     outcome: Option<Outcome>,
     body: &[u8],
 ) -> CallError<R> {
-    let garbled = || CallError::Unknown("the response does not come from a datanode".to_owned());
+    let garbled = || CallError::Unknown("the response did not come from a datanode".to_owned());
     match outcome {
         Some(Outcome::Rejected) => {
             minicbor::decode(body).map_or_else(|_| garbled(), CallError::Rejected)

@@ -20,7 +20,7 @@ pub(super) type WriteOutcome = Result<BlockWritten, CallError<WriteRejected>>;
 pub(super) struct Lane {
     pub(super) replica: Replica,
     items: mpsc::UnboundedSender<Item>,
-    /// Number of bytes that can still be queued. The semaphore is closed when the call has ended.
+    /// Remaining queue capacity in bytes. The semaphore is closed when the call ends.
     capacity: Arc<Semaphore>,
     call: JoinHandle<WriteOutcome>,
     sent: u64,

@@ -1,4 +1,4 @@
-//! Search for a pipeline's leader: decides which replica to ask next, and when.
+//! Pipeline leader discovery: decides which replica to try next, and when.
 
 use std::time::{Duration, Instant};
 
@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 /// to another replica. A late response is still accepted, in case the first replica is just a
 /// leader with a slow disk.
 const SILENT_AFTER: Duration = Duration::from_millis(500);
-/// Minimum and maximum pause between attempts during an election. The first pauses are short,
+/// Minimum and maximum backoff between attempts during an election. The initial backoff is short,
 /// because an election is fast if the old leader transfers its leadership.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const MAX_PAUSE: Duration = Duration::from_millis(250);
-/// Time within which an election normally ends. After that, the pauses grow, because each attempt
-/// may send the whole block.
+/// Expected upper bound on an election's duration. After this time, the backoff grows, because each
+/// attempt may send the whole block.
 const ELECTED_WITHIN: Duration = Duration::from_secs(3);
 /// Minimum timeout per replica, even if that leaves little time for the others.
 pub(super) const PUT_TRY_MIN: Duration = Duration::from_secs(1);
@@ -19,7 +19,7 @@ pub(super) const PUT_TRY_MIN: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(super) struct LeaderSearch {
     began: Instant,
-    /// Time at which each replica was asked, or `None` if no response from it is pending.
+    /// Send time of each replica's outstanding request, if any.
     asked: Vec<Option<Instant>>,
     next: usize,
     due: Instant,
@@ -40,7 +40,7 @@ impl LeaderSearch {
         }
     }
 
-    /// Returns the replica to ask now, if it is time to ask one.
+    /// Returns the next replica to try, or `None` if no attempt is due yet.
     pub(super) fn next(&mut self) -> Option<usize> {
         let now = Instant::now();
         if now < self.due {
@@ -63,7 +63,7 @@ impl LeaderSearch {
     }
 
     /// Processes the response of a replica that is not the leader, or that has failed. `hint` is
-    /// the leader that the replica named.
+    /// the replica's leader hint.
     pub(super) fn failed(&mut self, at: usize, hint: Option<usize>) {
         if let Some(asked) = self.asked.get_mut(at) {
             *asked = None;

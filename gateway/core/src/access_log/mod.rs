@@ -1,4 +1,4 @@
-//! Server access logs in S3's format: records, names of operations, and keys of log objects
+//! Server access logs in S3's format: records, operation names, and log object keys
 //! (<https://docs.aws.amazon.com/AmazonS3/latest/userguide/LogFormat.html>).
 
 mod names;
@@ -18,7 +18,7 @@ pub use operation::{
 };
 
 /// Maximum lengths of the request line and of a header value in a record, in bytes. They matter
-/// most for DeleteObjects: one request can cause 1,000 records, and each repeats the request line
+/// most for DeleteObjects: one request can produce 1,000 records, and each repeats the request line
 /// and the headers.
 const MAX_LINE: usize = 4096;
 const MAX_HEADER: usize = 512;
@@ -106,7 +106,7 @@ impl Record {
         }));
         fields.word(self.host.as_deref());
         fields.word(self.tls.map(|tls| format!("TLSv{}", tls.version)).as_deref());
-        // Name of the access point. Trioxide has none.
+        // Access point name. Trioxide does not support access points.
         fields.word(None);
         fields.word(self.needed_acl.then_some("Yes"));
         line.push('\n');
@@ -161,8 +161,8 @@ fn escape(text: &str, also: &[u8]) -> String {
     out
 }
 
-/// Returns the first line of a request for the log. Secrets and signatures are redacted, so that a
-/// reader of the log cannot replay the request.
+/// Returns the request line for logging. Secrets and signatures are redacted, so that a reader of
+/// the log cannot replay the request.
 ///
 /// ```
 /// use gateway_core::access_log::request_line;

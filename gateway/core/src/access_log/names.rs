@@ -1,12 +1,12 @@
-//! Keys of log objects.
+//! Log object key formats.
 
 use bucket_config::logging::{LogKeyFormat, PartitionDate};
 use types::Timestamp;
 
 use crate::dates::civil;
 
-/// Properties of a log object that determine its key. In the simple format, the key does not name a
-/// bucket, because the object may contain records from several.
+/// Inputs to a log object's key. The simple format omits the bucket name, because one log object
+/// may contain records from several buckets.
 #[derive(Debug, Clone, Copy)]
 pub struct Delivery<'a> {
     pub prefix: &'a str,

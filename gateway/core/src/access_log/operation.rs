@@ -1,4 +1,4 @@
-//! Names of operations in access logs.
+//! Operation names used in access logs.
 
 use crate::RequestHead;
 use crate::dispatch::{S3Operation, SUB_RESOURCES};
@@ -12,7 +12,7 @@ pub enum OperationNames {
     Rgw,
 }
 
-/// Operation name of a copy in the access log of its source bucket.
+/// Operation name that a copy is logged under in the source bucket's access log.
 pub const COPIED_OBJECT: &str = "REST.COPY.OBJECT_GET";
 pub const COPIED_PART: &str = "REST.COPY.PART_GET";
 

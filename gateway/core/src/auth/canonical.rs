@@ -12,7 +12,7 @@ use crate::request::RequestHead;
 /// How to treat non-ASCII bytes in headers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum HeaderText {
-    /// Unchanged.
+    /// Passed through unchanged.
     Raw,
     /// Converted from Latin-1 to UTF-8. Some clients handle header values as Unicode strings and
     /// sign this form.

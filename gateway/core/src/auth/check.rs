@@ -1,4 +1,4 @@
-//! Checks a signed request: first everything that does not need the secret, then the signature.
+//! Validates a signed request: first the checks that need no secret key, then the signature.
 
 use types::{Millis, Timestamp};
 
@@ -43,7 +43,7 @@ impl SignedRequest {
                     ));
                 }
                 let expires_at = self.signed_at + Millis(expires_seconds.saturating_mul(1000));
-                // A URL with an expiry of zero was never valid.
+                // A URL with a zero lifetime is never valid.
                 if now > expires_at || expires_seconds == 0 {
                     return Err(S3Error::with_message(
                         S3ErrorCode::AccessDenied,
@@ -138,8 +138,8 @@ impl SignedRequest {
         Err(self.mismatch(head))
     }
 
-    /// Returns the error for a wrong signature. It contains the string that the server signed, so
-    /// that client developers can find the difference. It contains no secrets, and nothing that
+    /// Returns the error for a signature mismatch. It contains the string that the server signed,
+    /// so that client developers can find the difference. It contains no secrets, and nothing that
     /// could be used to sign requests.
     fn mismatch(&self, head: &RequestHead) -> S3Error {
         let canonical = canonical_request(head, self);

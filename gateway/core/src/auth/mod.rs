@@ -38,7 +38,7 @@ pub const MAX_EXPIRES_SECONDS: u64 = 604_800;
 pub const SERVICE: &str = "s3";
 pub(crate) const ALGORITHM: &str = "AWS4-HMAC-SHA256";
 
-/// The credentials that a request claims.
+/// The unverified credentials that a request presents.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AuthRequest {
     /// The request is not signed. It still has a payload mode, because an anonymous upload may send
@@ -83,7 +83,8 @@ pub(crate) enum UrlSignature {
 }
 
 impl UrlSignature {
-    /// Looks for parameters that only presigned URLs have. Returns `None` if there are none.
+    /// Detects the version from parameters unique to presigned URLs. Returns `None` if there are
+    /// none.
     pub(crate) fn find(head: &RequestHead) -> Option<Self> {
         if parse::is_presigned(head) {
             return Some(Self::V4);
@@ -107,7 +108,7 @@ impl AuthRequest {
 pub struct SignedRequest {
     pub access_key: String,
     pub scope: Scope,
-    /// Names in lower case, in the order in which the request lists them.
+    /// Lowercase header names, in the order given in the request.
     pub signed_headers: Vec<String>,
     /// `None` if the signature is malformed, which verification reports as a mismatch.
     pub signature: Option<Signature>,

@@ -43,7 +43,7 @@ pub fn parse(head: &RequestHead, accepted: AcceptedSignatures) -> Result<AuthReq
     }
 }
 
-/// Returns whether the query has a parameter that occurs only in URLs presigned with Version 4.
+/// Returns whether the query contains a parameter unique to Version 4 presigned URLs.
 pub(super) fn is_presigned(head: &RequestHead) -> bool {
     let marks = ["x-amz-algorithm", "x-amz-credential", "x-amz-signature"];
     head.query()
@@ -227,9 +227,9 @@ pub(super) fn anonymous_payload(head: &RequestHead) -> Result<PayloadMode, S3Err
     match head.header("x-amz-content-sha256")? {
         None => Ok(PayloadMode::Unsigned),
         Some(value) => match parse_payload(&value)? {
-            PayloadMode::StreamingSigned { .. } => {
-                Err(S3Error::invalid_request("A body with signed chunks needs a signed request."))
-            }
+            PayloadMode::StreamingSigned { .. } => Err(S3Error::invalid_request(
+                "A body with signed chunks requires a signed request.",
+            )),
             other => Ok(other),
         },
     }

@@ -16,7 +16,7 @@ use crate::request::RequestHead;
 const DATE: HeaderName = HeaderName::from_static("x-amz-date");
 const CONTENT_HASH: HeaderName = HeaderName::from_static("x-amz-content-sha256");
 
-/// Access key and secret of a client, and the region that it signs for.
+/// A client's access key, secret key and signing region.
 #[derive(Clone, Copy)]
 pub struct Credentials<'a> {
     pub access_key: &'a str,

@@ -32,7 +32,7 @@ impl fmt::Display for Scope {
     }
 }
 
-/// A key that creates signatures for one scope.
+/// A signing key for a single credential scope.
 #[derive(Clone)]
 pub struct SigningKey(Zeroizing<[u8; 32]>);
 
@@ -70,7 +70,7 @@ impl fmt::Debug for SigningKey {
 pub struct Signature([u8; 32]);
 
 impl Signature {
-    /// Parses 64 hexadecimal digits in lower case, the only form that clients send.
+    /// Parses 64 lowercase hex digits, the only form that clients send.
     pub fn parse(text: &str) -> Option<Self> {
         if text.len() != 64 || text.bytes().any(|b| b.is_ascii_uppercase()) {
             return None;
@@ -99,8 +99,8 @@ impl fmt::Debug for Signature {
     }
 }
 
-/// Proof that the signature of a request was valid, with the values needed to check the chunk
-/// signatures in its body.
+/// Proof that a request's signature was verified. Carries the state needed to verify chunk
+/// signatures in the body.
 #[derive(Debug, Clone)]
 pub struct Verified {
     pub(crate) key: SigningKey,
@@ -122,7 +122,7 @@ pub(crate) fn sha256_hex(bytes: &[u8]) -> String {
     hash_to_hex(digest(&SHA256, bytes).as_ref())
 }
 
-/// Formats a hash. Unlike `hex::encode`, this does not append the digits one by one.
+/// Hex-encodes a hash. Unlike `hex::encode`, this does not append the digits one by one.
 pub(super) fn hash_to_hex(hash: &[u8]) -> String {
     let mut text = vec![0; hash.len() * 2];
     hex::encode_to_slice(hash, &mut text).expect("there are two digits for each byte");

@@ -233,7 +233,7 @@ fn every_amz_header_must_be_signed() {
             (S3ErrorCode::AccessDenied, &[("HeadersNotSigned", name.to_owned())][..])
         );
     }
-    // Headers that have no meaning for S3 need not be signed, since proxies may add them.
+    // Headers that S3 ignores need not be signed, since proxies may add them.
     assert!(
         authenticate(&with_header(documented_get(), "x-forwarded-for", "::1"), at(DOC_DATE))
             .is_ok()

@@ -39,7 +39,7 @@ const ALSO_SIGNED: &[&str] = &[
     "storageClass",
     "versionId",
 ];
-/// The only one of [`SUB_RESOURCES`] that clients do not sign.
+/// The only entry in [`SUB_RESOURCES`] that clients do not sign.
 const UNSIGNED: &str = "list-type";
 
 /// A Version 2 signature and its credentials, not yet verified.
@@ -107,7 +107,7 @@ pub(super) fn parse_header(head: &RequestHead, components: &str) -> Result<Signe
     })
 }
 
-/// Returns whether the query has a parameter that occurs only in URLs presigned with Version 2.
+/// Returns whether the query contains a parameter unique to Version 2 presigned URLs.
 pub(crate) fn is_presigned(head: &RequestHead) -> bool {
     ["AWSAccessKeyId", "Signature"].iter().any(|name| head.query().has(name))
 }
@@ -161,7 +161,7 @@ fn denied(why: String) -> S3Error {
 }
 
 impl SignedV2 {
-    /// Checks the time, which does not need a secret.
+    /// Validates the request time. This does not require the secret key.
     pub fn check(&self, now: Timestamp) -> Result<(), S3Error> {
         match &self.source {
             SourceV2::Header { at, text } => {
@@ -244,8 +244,8 @@ impl SignedV2 {
         }
     }
 
-    /// Returns the error for a wrong signature. It contains the string that the server would have
-    /// signed, so that client developers can find the difference.
+    /// Returns the error for a signature mismatch. It contains the string that the server would
+    /// have signed, so that client developers can find the difference.
     pub fn mismatch(&self, head: &RequestHead) -> S3Error {
         let text = self
             .strings_to_sign(head)
@@ -283,8 +283,8 @@ fn header_bytes(head: &RequestHead, name: &str, text: HeaderText) -> Vec<u8> {
     values.collect::<Vec<_>>().join(&b","[..])
 }
 
-/// Returns the `x-amz-…` values of headers and query, sorted by name. Values in the query become
-/// headers once the signature has been verified.
+/// Returns the `x-amz-…` values from the headers and the query string, sorted by name. Values in
+/// the query become headers once the signature has been verified.
 fn amz_values(head: &RequestHead, text: HeaderText) -> Result<BTreeMap<String, Vec<u8>>, S3Error> {
     const PREFIX: &str = "x-amz-";
     let mut values = BTreeMap::new();

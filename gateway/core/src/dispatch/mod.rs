@@ -1,6 +1,6 @@
 //! Maps the method, scope and sub-resource of a request to exactly one operation.
 //!
-//! The table contains all operations of S3, including those that Trioxide does not implement. Any
+//! The table contains every S3 operation, including those that Trioxide does not implement. Any
 //! other combination is rejected. The sub-resource is never ignored: `DELETE /bucket?policy` must
 //! not delete the bucket.
 //!
@@ -21,7 +21,7 @@ pub use operation::S3Operation;
 pub(crate) use table::SUB_RESOURCES;
 use table::{Scope, TABLE};
 
-/// Returns the operation that a request asks for.
+/// Resolves a request to its S3 operation.
 pub fn dispatch(head: &RequestHead) -> Result<S3Operation, S3Error> {
     let query = head.query();
     let is_control = head.target.control.is_some();
@@ -63,17 +63,18 @@ pub fn dispatch(head: &RequestHead) -> Result<S3Operation, S3Error> {
     let operation = refine(operation, head)?;
     if head.has_header("x-amz-write-offset-bytes") && operation != S3Operation::AppendObject {
         return Err(S3Error::not_implemented(&format!(
-            "The header x-amz-write-offset-bytes of {operation}"
+            "The x-amz-write-offset-bytes header for {operation}"
         )));
     }
     parameters::check(operation, sub_resource, head)?;
     Ok(operation)
 }
 
-/// Parameter with the key of a tag to remove. S3 Control's `UntagResource` repeats it for each tag.
+/// Query parameter holding the key of a tag to remove. S3 Control's `UntagResource` repeats it for
+/// each tag.
 pub const TAG_KEYS: &str = "tagKeys";
 
-/// Returns the operation of a request to S3 Control.
+/// Resolves an S3 Control request to its operation.
 fn control(head: &RequestHead, path: &str) -> Result<S3Operation, S3Error> {
     let operation = match (head.method.as_str(), path) {
         ("GET", "configuration/publicAccessBlock") => S3Operation::GetAccountPublicAccessBlock,
@@ -81,11 +82,11 @@ fn control(head: &RequestHead, path: &str) -> Result<S3Operation, S3Error> {
         ("DELETE", "configuration/publicAccessBlock") => {
             S3Operation::DeleteAccountPublicAccessBlock
         }
-        // `RequestHead::parse` has found a bucket's ARN in the path.
+        // `RequestHead::parse` found a bucket ARN in the path.
         ("GET", _) if head.target.bucket.is_some() => S3Operation::ListTagsForResource,
         ("POST", _) if head.target.bucket.is_some() => S3Operation::TagResource,
         ("DELETE", _) if head.target.bucket.is_some() => S3Operation::UntagResource,
-        _ => return Err(S3Error::not_implemented("This operation of S3 Control")),
+        _ => return Err(S3Error::not_implemented("This S3 Control operation")),
     };
     parameters::check(operation, None, head)?;
     Ok(operation)
@@ -148,7 +149,7 @@ fn refine(operation: S3Operation, head: &RequestHead) -> Result<S3Operation, S3E
 }
 
 fn not_allowed(head: &RequestHead, scope: Scope, sub_resource: Option<&str>) -> S3Error {
-    // The resource type that S3 puts into this error. Clients display it.
+    // The resource type that S3 reports in this error. Clients display it.
     let resource_type = match (sub_resource, scope) {
         (Some(name), _) => name.to_ascii_uppercase(),
         (None, Scope::Service) => "SERVICE".to_owned(),

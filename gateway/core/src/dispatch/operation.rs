@@ -7,11 +7,11 @@ macro_rules! operations {
         /// An S3 operation.
         ///
         /// There are two differences from the S3 documentation. Writing to an existing object at an
-        /// offset is a separate operation, `AppendObject`. The supported operations of S3 Control
-        /// are named after their permissions.
+        /// offset is a separate operation, `AppendObject`. The supported S3 Control operations are
+        /// named after their permissions.
         ///
         /// Operations with their own endpoint (`ListDirectoryBuckets`, `WriteGetObjectResponse`)
-        /// are missing, because their requests never reach this endpoint.
+        /// are omitted, because their requests never reach this endpoint.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum S3Operation { $($name,)* }
 

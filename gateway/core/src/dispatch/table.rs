@@ -1,5 +1,5 @@
-//! The table that maps method, scope and sub-resource to an operation. It contains all operations
-//! of S3.
+//! The dispatch table, which maps method, scope and sub-resource to an operation. It covers every
+//! S3 operation.
 
 use super::S3Operation;
 

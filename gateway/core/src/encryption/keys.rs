@@ -72,8 +72,7 @@ impl ContentKey {
     }
 }
 
-/// Returns the nonce of a segment, which consists of its number in the stream and a flag for the
-/// last segment.
+/// Returns a segment's nonce, built from its index in the stream and a last-segment flag.
 pub(super) fn nonce(segment: u64, is_last: bool) -> Nonce {
     let mut bytes = [0; NONCE_LEN];
     bytes[0] = u8::from(is_last);

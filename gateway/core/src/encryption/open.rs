@@ -1,4 +1,4 @@
-//! Decrypts streams as their stored data arrives.
+//! Incremental stream decryption.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -28,7 +28,7 @@ pub struct StreamDecryptor {
     /// first of them.
     streams: VecDeque<SealedStream>,
     current: Option<(Salt, LessSafeKey)>,
-    /// Stored data, starting at `position`, that has not been decrypted yet.
+    /// Buffered ciphertext, starting at `position`.
     waiting: BytesMut,
 }
 
@@ -59,7 +59,7 @@ impl StreamDecryptor {
         self.streams.extend(streams.iter().filter(|stream| stream.stored_end() > known).copied());
     }
 
-    /// Adds the next piece of stored data.
+    /// Feeds in the next piece of ciphertext.
     pub fn push(&mut self, stored: &[u8]) {
         self.waiting.extend_from_slice(stored);
     }
@@ -102,7 +102,7 @@ impl StreamDecryptor {
         Ok(None)
     }
 
-    /// Checks that the stored data ended with a whole segment. Call it after the last
+    /// Checks that the stored data ended on a segment boundary. Call it after the last
     /// [`Self::push`].
     pub fn finish(&self) -> Result<(), Damaged> {
         if self.waiting.is_empty() { Ok(()) } else { Err(Damaged) }
@@ -115,7 +115,7 @@ impl StreamDecryptor {
         self.current.as_ref().map(|(_, key)| key).ok_or(Damaged)
     }
 
-    /// Returns the part of a segment that belongs to the requested range.
+    /// Trims a segment to the requested range.
     fn cut(&self, first: u64, bytes: Bytes) -> Bytes {
         let length = bytes.len() as u64;
         let within = |position: u64| {

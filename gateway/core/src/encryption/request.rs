@@ -1,4 +1,4 @@
-//! Encryption settings in the headers of a request.
+//! Parses encryption settings from request headers.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -106,7 +106,7 @@ impl CustomerKey {
         self.key.as_slice().ct_eq(other.key.as_slice()).into()
     }
 
-    /// Returns the MD5 of the key in base64, for the response.
+    /// Returns the key's base64-encoded MD5, which is echoed in the response.
     pub fn md5(&self) -> String {
         base64_encode(&self.md5)
     }
@@ -133,7 +133,7 @@ pub enum WriteEncryption {
     Store,
     /// Use a key management service (SSE-KMS).
     Kms { key: Option<String>, context: Option<String>, bucket_key: bool },
-    /// Use a key from the client (SSE-C).
+    /// Use a customer-provided key (SSE-C).
     Customer(CustomerKey),
 }
 

@@ -1,4 +1,4 @@
-//! Encrypts a stream as its data arrives.
+//! Incremental stream encryption.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -17,7 +17,7 @@ const SEGMENT_BYTES: usize = SEGMENT as usize;
 /// segment must be marked as such.
 pub struct StreamEncryptor {
     key: LessSafeKey,
-    /// Number of the current segment.
+    /// Index of the current segment.
     segment: u64,
     filling: BytesMut,
 }

@@ -8,7 +8,7 @@ macro_rules! codes {
         $(#[$doc:meta])*
         $name:ident $(as $wire_name:literal)? = $status:ident, $message:literal;
     )*) => {
-        /// An error code that S3 clients know. An [`S3Error`](super::S3Error) may replace its
+        /// An error code recognized by S3 clients. An [`S3Error`](super::S3Error) may override its
         /// message, but not its status.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum S3ErrorCode {
@@ -161,7 +161,7 @@ codes! {
     OwnershipControlsNotFoundError = NOT_FOUND, "The bucket ownership controls were not found";
     PreconditionFailed = PRECONDITION_FAILED, "At least one of the pre-conditions you specified \
         did not hold";
-    QuotaExceeded = FORBIDDEN, "The quota of the bucket or volume is used up.";
+    QuotaExceeded = FORBIDDEN, "The bucket or volume quota has been exceeded.";
     ReplicationConfigurationNotFoundError = NOT_FOUND,
         "The replication configuration was not found";
     RequestHeaderSectionTooLarge = BAD_REQUEST, "Your request header section exceeds the maximum \

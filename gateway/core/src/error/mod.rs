@@ -136,8 +136,8 @@ impl S3Error {
         Self::with_message(S3ErrorCode::InvalidRequest, message)
     }
 
-    /// Returns the error for a feature of S3 that Trioxide does not implement. The message names
-    /// the feature, so that the client does not assume that the feature took effect.
+    /// Returns the error for an S3 feature that Trioxide does not implement. The message names the
+    /// feature so the client knows that it did not take effect.
     pub fn not_implemented(what: &str) -> Self {
         Self::with_message(S3ErrorCode::NotImplemented, format!("{what} is not implemented."))
     }

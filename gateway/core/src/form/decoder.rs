@@ -23,7 +23,7 @@ const FILE: &str = "file";
 pub struct FormDecoder {
     boundary: Boundary,
     buffer: BytesMut,
-    /// Start of the part of the buffer that has not been searched yet.
+    /// Buffer offset at which the next search resumes.
     searched: usize,
     taken: usize,
     state: State,
@@ -180,7 +180,7 @@ enum Progress {
     File(Option<String>),
 }
 
-/// The file in a form: its data up to the closing boundary.
+/// A form's file part, which extends to the closing boundary.
 #[derive(Debug)]
 pub struct FormFile {
     boundary: Boundary,
@@ -210,7 +210,7 @@ impl FormFile {
         self.allowed = allowed;
     }
 
-    /// Adds the next data from the connection. Call [`Self::pull`] until it returns `None` before
+    /// Feeds in more data from the connection. Call [`Self::pull`] until it returns `None` before
     /// adding more.
     pub fn push(&mut self, bytes: Bytes) {
         // Pushing too early would silently drop the pending bytes.
@@ -222,7 +222,7 @@ impl FormFile {
         self.ended
     }
 
-    /// Returns the next data of the file, or `None` if more must be pushed or the file has ended.
+    /// Returns the next piece of the file, or `None` if more input is needed or the file has ended.
     pub fn pull(&mut self) -> Result<Option<Bytes>, S3Error> {
         loop {
             if self.ended || (self.held.is_empty() && self.waiting.is_empty()) {
@@ -245,11 +245,7 @@ impl FormFile {
 
     /// Checks that the form was complete when the body ended.
     pub fn finish(&self) -> Result<(), S3Error> {
-        if self.ended {
-            Ok(())
-        } else {
-            Err(malformed("The body ends before the end of the form."))
-        }
+        if self.ended { Ok(()) } else { Err(malformed("The form data is truncated.")) }
     }
 
     fn take_waiting(&mut self) -> Bytes {

@@ -4,7 +4,7 @@
 use super::malformed;
 use crate::error::S3Error;
 
-/// The headers of a part of the form.
+/// Headers of a single form part.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct PartHead {
     pub(super) name: String,
@@ -13,12 +13,12 @@ pub(super) struct PartHead {
 
 /// Parses the header lines of a part.
 pub(super) fn parse_part_head(lines: &[u8]) -> Result<PartHead, S3Error> {
-    let text = std::str::from_utf8(lines)
-        .map_err(|_| malformed("The headers of a part are not UTF-8."))?;
+    let text =
+        std::str::from_utf8(lines).map_err(|_| malformed("Part headers must be valid UTF-8."))?;
     let mut disposition = None;
     for line in text.split("\r\n").filter(|line| !line.is_empty()) {
         let (name, value) =
-            line.split_once(':').ok_or_else(|| malformed("A header of a part has no colon."))?;
+            line.split_once(':').ok_or_else(|| malformed("A part header is missing a colon."))?;
         if name.eq_ignore_ascii_case("content-disposition") && disposition.replace(value).is_some()
         {
             return Err(malformed("A part has more than one Content-Disposition."));
@@ -53,7 +53,7 @@ pub(super) fn parse_part_head(lines: &[u8]) -> Result<PartHead, S3Error> {
     if named { Ok(head) } else { Err(malformed("A part has no name.")) }
 }
 
-/// Parameters with their names in lower case.
+/// Header parameters, with lowercased names.
 pub(super) type Parameters = Vec<(String, String)>;
 
 /// Returns the text before the first semicolon and the parameters after it.

@@ -1,4 +1,4 @@
-//! The fields of a form. Their names are case-insensitive.
+//! Form fields. Field names are case-insensitive.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +31,7 @@ const SAME_NAME: &[&str] = &[
     "content-type",
     "expires",
 ];
-/// Fields with the signature of the form.
+/// Fields that carry the form's signature.
 const SIGNING: &[&str] = &[
     "x-amz-algorithm",
     "x-amz-credential",
@@ -49,7 +49,7 @@ const FOREIGN: &[&str] = &[
     "x-amz-content-sha256",
 ];
 
-/// The fields before the file.
+/// The form fields that precede the file.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Form {
     /// Fields, keyed by their lowercase names.
@@ -73,8 +73,8 @@ impl Form {
         Ok(())
     }
 
-    /// Replaces the variable `${filename}`, except in fields whose text is signed. If the name is a
-    /// path, only its last component is used.
+    /// Expands `${filename}`, except in fields whose text is signed. If the name is a path, only
+    /// its last component is used.
     pub(super) fn set_filename(&mut self, filename: String) {
         let name = filename.rsplit(['/', '\\']).next().unwrap_or_default();
         for (field, value) in &mut self.fields {
@@ -109,9 +109,9 @@ impl Form {
         }
     }
 
-    /// Returns the head of the equivalent PUT request. Its headers come from the fields of the
-    /// form. Headers of the POST request, except `Host`, are left out, since the policy does not
-    /// cover them.
+    /// Returns the head of the equivalent PUT request, with headers built from the form fields. The
+    /// POST request's own headers, except `Host`, are dropped because the policy does not cover
+    /// them.
     pub fn to_put(&self, posted: &RequestHead) -> Result<RequestHead, S3Error> {
         let mut headers = HeaderMap::new();
         if let Some(host) = posted.headers.get(header::HOST) {

@@ -1,10 +1,10 @@
-//! Converts the JSON of S3's policies to standard JSON.
+//! Converts the JSON dialect of S3 POST policies to standard JSON.
 //!
 //! S3's documentation uses the escapes `\$` and `\v` in strings, and trailing commas in lists.
 
 use serde_json::Value;
 
-/// Returns the same text without S3's extensions.
+/// Rewrites the text as standard JSON, without S3's extensions.
 pub(super) fn to_plain_json(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut characters = text.chars();

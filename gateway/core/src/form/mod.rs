@@ -1,4 +1,4 @@
-//! Uploads with an HTML form: `multipart/form-data` with a signed policy and a file
+//! HTML form uploads: `multipart/form-data` with a signed policy and a file
 //! (<https://docs.aws.amazon.com/AmazonS3/latest/API/RESTObjectPOST.html>).
 //!
 //! There are four steps. [`FormDecoder`] reads the fields before the file into a [`Form`], up to a

@@ -1,4 +1,4 @@
-//! The policy of a form. It defines what anyone who has the form may upload
+//! The POST policy, which restricts what can be uploaded with a form
 //! (<https://docs.aws.amazon.com/AmazonS3/latest/API/sigv4-HTTPPOSTConstructPolicy.html>).
 
 use serde_json::Value;
@@ -57,7 +57,7 @@ pub struct Policy {
     length: LengthRange,
 }
 
-/// A condition for one field, whose name is in lower case.
+/// A condition on a single field. The field name is lowercase.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Condition {
     field: String,
@@ -77,15 +77,14 @@ impl Policy {
         let compact: String =
             text.chars().filter(|character| !character.is_ascii_whitespace()).collect();
         let json = base64_decode(&compact).and_then(|bytes| String::from_utf8(bytes).ok());
-        let json =
-            json.ok_or_else(|| invalid("Invalid Policy: it is not UTF-8 text in base64."))?;
+        let json = json.ok_or_else(|| invalid("Invalid Policy: expected base64-encoded UTF-8."))?;
         let json = to_plain_json(&json);
         let document =
             serde_json::from_str(&json).map_err(|_| invalid("Invalid Policy: Invalid JSON."))?;
         // Reject duplicate keys. The parser keeps the last value, but the policy's author may have
         // meant the first.
         if names_twice(&json, &document) {
-            Err(invalid("Invalid Policy: a name is repeated."))
+            Err(invalid("Invalid Policy: duplicate JSON key."))
         } else {
             Ok(document)
         }
@@ -187,7 +186,7 @@ impl Policy {
             return Err(denied("Policy expired."));
         }
         for condition in &self.conditions {
-            // The URL of the request determines the bucket. A form field `bucket` is ignored.
+            // The request URL determines the bucket. Any `bucket` form field is ignored.
             let holds = match condition.field.as_str() {
                 BUCKET => bucket
                     .names()
@@ -210,7 +209,7 @@ impl Policy {
     }
 }
 
-/// The bucket to which a form was sent. `home` is the volume of the policy's author.
+/// The form's target bucket. `home` is the policy author's volume.
 #[derive(Debug, Clone, Copy)]
 pub struct FormTarget<'a> {
     pub bucket: &'a BucketPath,

@@ -1,4 +1,4 @@
-//! The signature of a form's policy, in Version 4 or 2.
+//! POST policy signatures (Version 4 and Version 2).
 
 use types::{Millis, Timestamp};
 
@@ -14,7 +14,7 @@ use crate::error::{S3Error, S3ErrorCode};
 /// The signature and credentials of a form, not yet verified.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FormSignature {
-    /// The form has no policy. The upload succeeds only if everyone may write to the bucket.
+    /// The form has no policy. The upload succeeds only if the bucket is publicly writable.
     Anonymous,
     V4(Box<PolicyV4>),
     V2(Box<PolicyV2>),
@@ -125,7 +125,7 @@ impl PolicyV4 {
         Ok(())
     }
 
-    /// Checks the signature with the key. `Signature` compares in constant time.
+    /// Verifies the signature with the signing key. `Signature` compares in constant time.
     pub fn verify(&self, key: &SigningKey) -> Result<(), S3Error> {
         if self.signature == Some(key.sign(&self.policy)) {
             Ok(())
@@ -141,7 +141,7 @@ impl PolicyV2 {
     }
 }
 
-/// Returns the error for a wrong signature. It contains the signed text, unless the text may
+/// Returns the error for a signature mismatch. It contains the signed text, unless the text may
 /// include a secret: if a client signs with temporary credentials, the policy contains the session
 /// token.
 fn mismatch(access_key: &str, policy: &str) -> S3Error {

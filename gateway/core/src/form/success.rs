@@ -15,7 +15,7 @@ pub enum SuccessAction {
 }
 
 impl SuccessAction {
-    /// Returns the action that the form asks for. An invalid URL or status is ignored.
+    /// Returns the form's success action. An invalid URL or status is ignored.
     pub fn from_form(form: &Form) -> Self {
         let target = form.get("success_action_redirect").or_else(|| form.get("redirect"));
         if let Some(target) = target.filter(|target| is_url(target)) {
@@ -28,7 +28,7 @@ impl SuccessAction {
         })
     }
 
-    /// Returns the URL of a redirect, with the new object's bucket, key and ETag as parameters.
+    /// Returns the redirect URL, with the new object's bucket, key and ETag as parameters.
     pub fn location(target: &str, bucket: &BucketName, key: &ObjectKey, etag: ETag) -> String {
         let (page, fragment) = target
             .split_once('#')

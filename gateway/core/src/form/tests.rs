@@ -44,7 +44,7 @@ fn body(fields: &[(&str, &str)], file: &[u8]) -> Vec<u8> {
     body
 }
 
-/// Decodes a body that arrives in these pieces.
+/// Decodes a body delivered in the given pieces.
 fn decode<'b>(pieces: impl IntoIterator<Item = &'b [u8]>) -> Result<(Form, Vec<u8>), S3Error> {
     let mut decoder = Some(decoder());
     let mut found: Option<(Form, FormFile)> = None;
@@ -280,7 +280,7 @@ fn to(bucket: &BucketPath) -> FormTarget<'_> {
     FormTarget { bucket, home: VolumeName::s3v_ref() }
 }
 
-/// Returns a policy that allows all keys of the bucket and has these additional conditions.
+/// Returns a policy that allows any key in the bucket, subject to the given extra conditions.
 fn policy(more: &str) -> String {
     let more = if more.is_empty() { String::new() } else { format!(", {more}") };
     let text = format!(

@@ -1,4 +1,4 @@
-//! Parameters of listings, and the position at which a page begins.
+//! Listing parameters and pagination.
 
 mod token;
 
@@ -76,7 +76,7 @@ impl PageStart {
     }
 }
 
-/// Parameters that all listings of keys share.
+/// Parameters common to all key listings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ListScope {
     pub prefix: String,
@@ -93,9 +93,9 @@ impl ListScope {
             let start: String = long.chars().take(64).collect();
             return Err(S3Error::invalid_argument("The delimiter is too long", "delimiter", start));
         }
-        // `allow-unordered` is an extension of Ceph: the client accepts entries in any order.
-        // Trioxide sorts them anyway. Like Ceph, it rejects the parameter together with a
-        // delimiter, because common prefixes depend on the order.
+        // `allow-unordered` is a Ceph extension: the client accepts entries in any order. Trioxide
+        // sorts them anyway. Like Ceph, it rejects the parameter together with a delimiter, because
+        // common prefixes depend on the order.
         if delimiter.is_some() && query.get("allow-unordered") == Some("true") {
             let why = "allow-unordered cannot be combined with a delimiter";
             return Err(S3Error::invalid_argument(why, "allow-unordered", "true"));

@@ -1,4 +1,4 @@
-//! Continuation tokens, which contain the position of the next page in an opaque form.
+//! Continuation tokens: opaque cursors that point to the next page.
 
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::Engine;
@@ -20,7 +20,7 @@ const FORMAT: u8 = 1;
 const AFTER: u8 = b'>';
 const AT: u8 = b'=';
 const CHECK: usize = 8;
-/// Maximum length of a token. With the longest name, 1,024 bytes, it has 1,379 characters.
+/// Maximum token length. The longest name, 1,024 bytes, encodes to a 1,379-character token.
 const MAX_TOKEN: usize = 1500;
 
 impl ContinuationToken {

@@ -20,7 +20,7 @@ use crate::auth::{Signature, Verified};
 use crate::dates::format_iso_basic;
 use crate::error::{S3Error, S3ErrorCode};
 
-/// Maximum length of a chunk's first line. A line with 16 digits and a signature takes 99 bytes.
+/// Maximum length of a chunk header line. A line with 16 digits and a signature takes 99 bytes.
 const MAX_CHUNK_LINE: usize = 1024;
 const MAX_TRAILER_LINE: usize = 1024;
 const MAX_TRAILERS: usize = 16 * 1024;
@@ -32,12 +32,12 @@ const MIN_CHUNK: u64 = 8192;
 pub struct ChunkDecoder {
     state: State,
     line: Vec<u8>,
-    /// Length of the decoded body according to the request's headers.
+    /// Decoded body length declared in the request headers.
     length: u64,
-    /// Total size of the chunks so far, as declared in their first lines.
+    /// Running total of the sizes declared in chunk headers.
     announced: u64,
-    /// Size of the previous chunk if it is smaller than [`MIN_CHUNK`], which only the last chunk
-    /// may be.
+    /// Size of the previous chunk if it was below [`MIN_CHUNK`], which is legal only for the last
+    /// chunk.
     small: Option<u64>,
     chain: Option<Chain>,
     trailers: Trailers,
@@ -62,7 +62,7 @@ enum State {
 }
 
 struct Trailers {
-    /// Algorithm of the checksum that the client declared in `x-amz-trailer`.
+    /// Checksum algorithm declared in `x-amz-trailer`.
     algorithm: Option<ChecksumAlgorithm>,
     checksum: Option<Checksum>,
     signature: Option<Signature>,
@@ -154,7 +154,7 @@ impl ChunkDecoder {
                         self.trailer_line(&line)?;
                     }
                 }
-                State::Done => return Err(incomplete("The body continues after the last chunk.")),
+                State::Done => return Err(incomplete("Unexpected data after the last chunk.")),
             }
         }
         Ok(None)
@@ -282,8 +282,8 @@ impl Trailers {
             self.signature = Some(signature);
             return Ok(());
         }
-        // Accept only the declared checksum, and only once. A trailer never becomes a header of the
-        // request.
+        // Accept only the declared checksum, and only once. Trailers are never merged into the
+        // request headers.
         let algorithm = self
             .algorithm
             .filter(|algorithm| checksum_header(*algorithm) == name)

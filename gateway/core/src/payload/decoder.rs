@@ -11,7 +11,7 @@ use crate::auth::{PayloadMode, Verified};
 use crate::encoding::base64_encode;
 use crate::error::{S3Error, S3ErrorCode};
 
-/// Properties of a complete and correct body.
+/// Summary of a fully received and verified body.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BodySummary {
     pub length: u64,
@@ -61,7 +61,7 @@ impl BodyDecoder {
             }
             (PayloadMode::StreamingSigned { trailer: has_trailer }, Some(length)) => {
                 let verified = verified.ok_or_else(|| {
-                    S3Error::invalid_request("A body with signed chunks needs a signed request.")
+                    S3Error::invalid_request("A body with signed chunks requires a signed request.")
                 })?;
                 Framing::AwsChunked(Box::new(ChunkDecoder::signed(
                     length,
@@ -93,8 +93,8 @@ impl BodyDecoder {
         })
     }
 
-    /// Adds the next piece of data from the connection. Call [`Self::pull`] until it returns `None`
-    /// before adding more.
+    /// Feeds in more data from the connection. Call [`Self::pull`] until it returns `None` before
+    /// adding more.
     pub fn push(&mut self, bytes: Bytes) {
         // Pushing too early would silently drop the pending bytes.
         assert!(self.waiting.is_empty(), "pull until nothing is left before pushing more");

@@ -1,4 +1,4 @@
-//! The hash for ETags.
+//! ETag hashing.
 
 use types::Md5;
 

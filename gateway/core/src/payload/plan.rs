@@ -1,4 +1,4 @@
-//! Properties of a request's body that can be derived from its head.
+//! Derives the expected body framing, length and checksums from the request head.
 
 use types::{Checksum, ChecksumAlgorithm, ChecksumType, Md5};
 
@@ -23,7 +23,7 @@ pub enum ChecksumSource {
     Header(Checksum),
     /// A trailer after the body.
     Trailer,
-    /// The client did not send a checksum. The gateway calculates one to store it with the object.
+    /// The client did not send a checksum. The gateway computes one to store with the object.
     Nobody,
 }
 
@@ -70,7 +70,7 @@ impl PayloadPlan {
         );
         if trailer.is_some() && !takes_trailer {
             return Err(S3Error::invalid_request(
-                "The header x-amz-trailer needs a payload that ends with trailers.",
+                "The x-amz-trailer header requires a payload with trailers.",
             ));
         }
         Ok(Self {
@@ -115,8 +115,8 @@ impl PayloadPlan {
         self.content_md5.is_some() || self.checksum.is_some() || self.has_checksum_in_url
     }
 
-    /// If the client did not send a checksum, calculates one with this algorithm, to store it with
-    /// the object.
+    /// Computes a checksum with this algorithm if the client sent none, so that one can be stored
+    /// with the object.
     pub fn or_compute(&mut self, algorithm: ChecksumAlgorithm) {
         let nobody = || ExpectedChecksum { algorithm, source: ChecksumSource::Nobody };
         self.checksum.get_or_insert_with(nobody);
@@ -238,8 +238,8 @@ fn parse_checksum(
             return Err(several_checksums());
         }
     }
-    // SDKs repeat the algorithm of the checksum in this header. If the checksum is missing or uses
-    // another algorithm, the client has a bug.
+    // SDKs repeat the checksum algorithm in this header. If the checksum is missing or uses another
+    // algorithm, the client has a bug.
     if let Some(named) =
         head.header("x-amz-sdk-checksum-algorithm")?.filter(|text| !text.is_empty())
     {
@@ -261,7 +261,7 @@ fn parse_checksum(
     Ok(expected)
 }
 
-/// Parses a checksum. An invalid value causes the same error as a wrong checksum.
+/// Parses a checksum. A malformed value is reported as a checksum mismatch.
 pub(super) fn parse_checksum_value(
     algorithm: ChecksumAlgorithm,
     text: &str,
@@ -279,7 +279,7 @@ pub(super) fn bad_checksum(algorithm: ChecksumAlgorithm) -> S3Error {
     )
 }
 
-/// Parses the name of an algorithm, such as `CRC32`, in upper or lower case.
+/// Parses an algorithm name such as `CRC32`, ignoring case.
 pub fn parse_checksum_algorithm(text: &str) -> Result<ChecksumAlgorithm, S3Error> {
     let found = ChecksumAlgorithm::ALL
         .into_iter()
@@ -295,7 +295,7 @@ fn unsupported_algorithm() -> S3Error {
     ))
 }
 
-/// Parses `FULL_OBJECT` or `COMPOSITE`, in upper or lower case.
+/// Parses `FULL_OBJECT` or `COMPOSITE`, ignoring case.
 pub fn parse_checksum_type(text: &str) -> Result<ChecksumType, S3Error> {
     [ChecksumType::FullObject, ChecksumType::Composite]
         .into_iter()

@@ -438,7 +438,8 @@ fn the_signature_of_a_trailer_is_verified() {
     assert_eq!(decode(format!("{early}\r\n").as_bytes()), Err(S3ErrorCode::MalformedTrailerError));
 }
 
-/// Returns a body of one chunk, the last chunk and a trailer, signed with the AWS SDK for Rust.
+/// Returns a body with one data chunk, the terminating chunk and a trailer, signed by the AWS SDK
+/// for Rust.
 fn sign_body(verified: &Verified, data: &[u8], trailer: &str) -> Vec<u8> {
     use aws_sigv4::sign::v4;
     let identity =

@@ -7,7 +7,7 @@ use types::BucketName;
 
 use crate::error::{S3Error, S3ErrorCode};
 
-/// Location of the bucket in a request
+/// How a request addresses its bucket
 /// (<https://docs.aws.amazon.com/AmazonS3/latest/userguide/VirtualHosting.html>).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AddressStyle {
@@ -22,7 +22,7 @@ pub enum AddressStyle {
 /// path-style.
 #[derive(Debug, Clone, Default)]
 pub struct Addressing {
-    /// Domains in lower case, the longest first.
+    /// Lowercase domains, longest first.
     domains: Vec<String>,
 }
 
@@ -67,7 +67,7 @@ impl Addressing {
         matches!(self.resolve(&host), Ok((AddressStyle::VirtualHost, _)))
     }
 
-    /// Rejects a host that seems to name a bucket although its domain is not configured.
+    /// Rejects a host that looks virtual-hosted-style but whose domain is not configured.
     ///
     /// Call this for requests that would create, change or delete the bucket in the path. With an
     /// unknown domain, the request is treated as path-style, so `PUT
@@ -124,7 +124,7 @@ fn bucket_before_s3(host: &str) -> Option<(&str, &str)> {
     })
 }
 
-/// A host name or address in lower case, without its port.
+/// A lowercase host name or IP address, without the port.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Host(String);
 

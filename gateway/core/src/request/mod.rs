@@ -20,7 +20,7 @@ pub use query::Query;
 use crate::encoding::{from_latin1, percent_decode};
 use crate::error::{S3Error, S3ErrorCode};
 
-/// Prefix of S3 Control's paths, and the header that contains the account.
+/// S3 Control's path prefix and account ID header.
 const CONTROL: &str = "/v20180820/";
 const ACCOUNT_HEADER: &str = "x-amz-account-id";
 
@@ -37,7 +37,7 @@ const WEBSITE_HEADERS: &[&str] = &[
     "user-agent",
 ];
 
-/// The resource and the parameters of a request.
+/// A request's target resource and query parameters.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RequestTarget {
     /// The bucket as written in the request.
@@ -102,9 +102,9 @@ pub struct RequestHead {
     pub method: Method,
     pub target: RequestTarget,
     pub headers: HeaderMap,
-    /// Default volume for buckets that the request names without a volume. After authentication, it
-    /// is set to the volume of the client that signed the request. `None` stands for `s3v`, the
-    /// volume of anonymous clients and of accounts that have no volume of their own.
+    /// Default volume for unqualified bucket names. After authentication, it is set to the signer's
+    /// volume. `None` means `s3v`, the volume used by anonymous clients and by accounts without
+    /// their own volume.
     pub home: Option<VolumeName>,
 }
 
@@ -185,7 +185,7 @@ impl RequestHead {
         Ok(Self { method, target, headers, home: None })
     }
 
-    /// Returns the bucket. Dispatch has checked that the request names one.
+    /// Returns the bucket. Dispatch guarantees that there is one.
     pub fn bucket(&self) -> Result<BucketPath, S3Error> {
         self.bucket_path().ok_or_else(|| S3ErrorCode::InvalidBucketName.into())
     }
@@ -195,17 +195,17 @@ impl RequestHead {
         self.target.bucket.as_ref().map(|bucket| bucket.within(self.home()))
     }
 
-    /// Returns the default volume for buckets that the request names without a volume.
+    /// Returns the default volume for unqualified bucket names.
     pub fn home(&self) -> &VolumeName {
         self.home.as_ref().unwrap_or(VolumeName::s3v_ref())
     }
 
-    /// Returns the key. Dispatch has checked that the request names one.
+    /// Returns the key. Dispatch guarantees that there is one.
     pub fn key(&self) -> Result<ObjectKey, S3Error> {
         self.target.key.clone().ok_or_else(|| S3ErrorCode::InvalidURI.into())
     }
 
-    /// Returns the `versionId`. An empty one is ignored.
+    /// Returns the `versionId` parameter, treating an empty value as absent.
     pub fn version(&self) -> Result<Option<VersionId>, S3Error> {
         match self.query().get("versionId") {
             None | Some("") => Ok(None),
@@ -267,8 +267,8 @@ fn tagged_bucket(control: &str) -> Result<Option<BucketAddress>, S3Error> {
         .transpose()
 }
 
-/// Finds a header by comparing names. An operation asks for dozens of headers that are absent, and
-/// a request has only a few, so this is cheaper than validating and hashing each name.
+/// Finds a header by linear search. An operation looks up dozens of absent headers, and a request
+/// has only a few, so this is cheaper than validating and hashing each name.
 fn find_name<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h HeaderName> {
     headers.keys().find(|sent| {
         let sent = sent.as_str();
@@ -276,7 +276,7 @@ fn find_name<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h HeaderName> {
     })
 }
 
-/// Returns the value of a header that contains a list, which may be split across several headers.
+/// Returns the value of a list-valued header, which may span several header lines.
 pub fn list_header<'h>(headers: &'h HeaderMap, name: &str) -> Option<Cow<'h, str>> {
     let name = find_name(headers, name)?;
     let mut values = headers.get_all(name).iter().map(|value| from_latin1(value.as_bytes()));
@@ -298,8 +298,7 @@ pub fn single_header<'h>(
     Ok(Some(from_latin1(value.as_bytes())))
 }
 
-/// Marks clients' encryption keys as sensitive, so that debug output of a head does not contain
-/// them.
+/// Marks customer-provided encryption keys as sensitive to keep them out of debug output.
 fn hide_keys(headers: &mut HeaderMap) {
     const KEYS: [&str; 2] = [
         "x-amz-server-side-encryption-customer-key",
@@ -319,7 +318,7 @@ pub fn bucket_name(text: &str) -> Result<BucketName, S3Error> {
         .map_err(|_| S3Error::new(S3ErrorCode::InvalidBucketName).field("BucketName", text))
 }
 
-/// Parses a bucket that may be in another volume.
+/// Parses a bucket name, optionally qualified with a volume.
 pub fn bucket_address(text: &str) -> Result<BucketAddress, S3Error> {
     BucketAddress::parse(text)
         .map_err(|_| S3Error::new(S3ErrorCode::InvalidBucketName).field("BucketName", text))

@@ -1,4 +1,4 @@
-//! Headers in the query of a presigned URL.
+//! Headers hoisted into the query string of a presigned URL.
 //!
 //! A URL has no headers, so SDKs put the headers that a request needs into its query, and S3 reads
 //! them there. They are signed as part of the query.
@@ -55,7 +55,7 @@ fn promises_checksum(lower: &str) -> bool {
         || lower == "x-amz-sdk-checksum-algorithm"
 }
 
-/// Returns the header that a parameter contains, or `None` for an ordinary parameter.
+/// Returns the header that a query parameter stands for, or `None` for an ordinary parameter.
 fn header_of(parameter: &str, signature: Option<UrlSignature>) -> Option<String> {
     // In Version 2, this parameter is the expiry time of the URL.
     if signature == Some(UrlSignature::V2) && parameter == "Expires" {
@@ -82,7 +82,7 @@ impl RequestHead {
             let Some(name) = header_of(parameter, signature) else { continue };
             let invalid = || {
                 S3Error::invalid_argument(
-                    "The parameter is not a valid header or differs from the header",
+                    "The parameter is invalid as a header or conflicts with a header",
                     parameter.as_str(),
                     value.as_str(),
                 )
@@ -110,7 +110,7 @@ impl RequestHead {
         Ok(())
     }
 
-    /// Returns the value of a header in the query. Its name is case-insensitive.
+    /// Looks up a header in the query string by its case-insensitive name.
     pub(crate) fn header_in_query(&self, name: &str) -> Option<&str> {
         let found =
             self.query().pairs().iter().find(|(parameter, _)| parameter.eq_ignore_ascii_case(name));

@@ -15,7 +15,7 @@ fn head(host: &str, target: &str) -> Result<RequestHead, S3Error> {
     )
 }
 
-/// Returns bucket and key, or empty strings.
+/// Returns the bucket and key, with an empty string for either one that is absent.
 fn names(host: &str, target: &str) -> Result<(String, String), S3ErrorCode> {
     let target = head(host, target).map_err(|error| error.code())?.target;
     let bucket = target.bucket.map(|bucket| bucket.to_string());
@@ -280,7 +280,7 @@ fn the_first_label_of_an_unknown_host_may_be_a_bucket() {
     }
 }
 
-/// Returns the head of a request with a presigned URL.
+/// Builds the request head for a presigned URL.
 fn signed_url(
     version: &str,
     parameters: &str,

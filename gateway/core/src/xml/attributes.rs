@@ -8,7 +8,7 @@ use crate::checksum::{checksum_element, object_checksum_text};
 use crate::error::S3Error;
 use crate::request::RequestHead;
 
-/// Attributes that a request asks for in `x-amz-object-attributes`.
+/// Attributes requested in `x-amz-object-attributes`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct RequestedAttributes {
     pub etag: bool,
@@ -66,7 +66,7 @@ pub struct ObjectParts {
     pub is_truncated: bool,
 }
 
-/// The requested attributes that the object has.
+/// The requested attributes, omitting any that the object lacks.
 #[derive(Debug, Clone, Default)]
 pub struct ObjectAttributesResult {
     pub etag: Option<ETag>,

@@ -1,4 +1,4 @@
-//! XML responses of listings.
+//! XML responses for list operations.
 
 use types::{
     Checksum, ChecksumAlgorithm, ChecksumType, ETag, PartNumber, Timestamp, UploadId, VersionId,

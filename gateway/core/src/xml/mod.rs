@@ -1,4 +1,4 @@
-//! XML: a writer, a reader, and the bodies of requests and responses.
+//! XML reader, writer, and request and response bodies.
 
 mod acl;
 mod attributes;

@@ -5,7 +5,7 @@ use std::fmt::{Display, Write as _};
 /// Namespace of all S3 documents except errors.
 pub const NAMESPACE: &str = "http://s3.amazonaws.com/doc/2006-03-01/";
 
-/// An XML document that is being written. Element names are not escaped, so they must not come from
+/// An XML document under construction. Element names are not escaped, so they must not come from
 /// clients.
 #[derive(Debug)]
 pub struct XmlOut(String);
@@ -16,7 +16,7 @@ impl XmlOut {
         Self("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n".to_owned())
     }
 
-    /// Writes a document whose root element has the namespace of S3.
+    /// Writes a document whose root element is in the S3 namespace.
     pub fn with_root(name: &str, children: impl FnOnce(&mut Self)) -> String {
         let mut out = Self::document();
         out.0.push('<');

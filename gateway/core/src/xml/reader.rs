@@ -8,8 +8,7 @@ use crate::error::{S3Error, S3ErrorCode};
 
 /// Maximum nesting depth. The documents that Trioxide reads have far fewer levels.
 const MAX_DEPTH: usize = 16;
-/// Maximum number of attributes of an element. Only `xmlns`, `xmlns:xsi` and `xsi:type` are
-/// expected.
+/// Maximum number of attributes per element. Only `xmlns`, `xmlns:xsi` and `xsi:type` are expected.
 const MAX_ATTRIBUTES: usize = 8;
 
 /// The document is not well-formed or does not have the expected structure.
@@ -167,8 +166,8 @@ fn name_of(start: &BytesStart<'_>) -> Result<String, MalformedXml> {
     Ok(start.local_name().as_ref().to_owned())
 }
 
-/// Returns the character of one of XML's five predefined entities. Other entities would need a
-/// document type declaration.
+/// Resolves one of XML's five predefined entities. Other entities would need a document type
+/// declaration.
 fn predefined(name: &str) -> Result<char, MalformedXml> {
     match name {
         "lt" => Ok('<'),

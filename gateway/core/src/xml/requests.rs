@@ -1,5 +1,4 @@
-//! XML bodies of requests. Unknown elements are errors, because they ask for a feature that
-//! Trioxide does not have.
+//! XML request bodies. Unknown elements are rejected, because they request unsupported features.
 
 use bucket_config::{BucketTags, Document};
 use types::{Checksum, ChecksumAlgorithm, ETag, ObjectKey, PartNumber, Timestamp, VersionId};
@@ -97,7 +96,7 @@ impl ObjectToDelete {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CompleteMultipartUpload {
-    /// Parts in the order in which the client sent them. This order has not been checked yet.
+    /// Parts in request order. The ordering has not been validated yet.
     pub parts: Vec<CompletedPart>,
 }
 

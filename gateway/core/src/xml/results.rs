@@ -1,4 +1,4 @@
-//! XML responses of individual operations.
+//! XML response bodies for individual operations.
 
 use types::{Checksum, ChecksumType, ETag, Timestamp, UploadId, VersionId};
 
@@ -7,7 +7,7 @@ use crate::checksum::{checksum_element, object_checksum_text};
 use crate::dates::format_xml_time;
 use crate::error::S3Error;
 
-/// Writes an ETag in quotes, which are escaped.
+/// Writes an ETag surrounded by escaped quotes.
 pub(super) fn write_etag(out: &mut XmlOut, etag: &ETag) {
     out.value("ETag", format_args!("&quot;{etag}&quot;"));
 }
@@ -109,7 +109,7 @@ pub struct DeleteResult {
 #[derive(Debug, Clone, Default)]
 pub struct Deleted {
     pub key: String,
-    /// Version that the request named. `None` if it named only the key.
+    /// Version specified in the request. `None` if only the key was given.
     pub version_id: Option<VersionId>,
     /// Delete marker that was created or removed.
     pub delete_marker: Option<VersionId>,

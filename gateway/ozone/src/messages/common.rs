@@ -1,4 +1,4 @@
-//! Messages that both the OM and datanodes use.
+//! Messages shared by the OM and datanode protocols.
 
 use bytes::Bytes;
 use prost::Message;
@@ -50,7 +50,7 @@ pub struct TokenProto {
     pub service: String,
 }
 
-/// Identifier of a token for the OM. Clients parse it to display the token's owner.
+/// OM token identifier. Clients parse it to display the token's owner.
 #[derive(Clone, PartialEq, Message)]
 pub struct OmTokenIdentifier {
     /// Token kind. Clients handle only 1 (delegation token).
@@ -61,7 +61,7 @@ pub struct OmTokenIdentifier {
     /// Session token of a temporary credential. In Ozone, this field contains a signature.
     #[prost(string, optional, tag = "13")]
     pub session_token: Option<String>,
-    /// Name of the cluster in the clients' settings. They need it to renew the token.
+    /// The cluster's service id in the client configuration, which clients need to renew the token.
     #[prost(string, optional, tag = "15")]
     pub service_id: Option<String>,
 }

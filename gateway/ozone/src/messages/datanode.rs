@@ -1,4 +1,4 @@
-//! Messages of datanodes (`XceiverClientProtocolService`).
+//! Datanode messages (`XceiverClientProtocolService`).
 
 use bytes::Bytes;
 use prost::{Enumeration, Message, Oneof};
@@ -70,7 +70,7 @@ pub struct Request {
     pub datanode: String,
     #[prost(string, optional, tag = "5")]
     pub pipeline: Option<String>,
-    /// Token of the block, in the form of [`crate::token::Token::to_url_text`].
+    /// Block token, as encoded by [`crate::token::Token::to_url_text`].
     #[prost(string, optional, tag = "23")]
     pub token: Option<String>,
     #[prost(oneof = "RequestBody", tags = "12, 13, 16, 17, 22, 26")]
@@ -242,7 +242,7 @@ pub struct ChunkWritten {
     pub committed: Option<CommittedLength>,
 }
 
-/// Commits the chunks of a block that have been written so far.
+/// Commits the chunks written to a block so far.
 #[derive(Clone, PartialEq, Message)]
 pub struct PutBlock {
     #[prost(message, required, tag = "1")]

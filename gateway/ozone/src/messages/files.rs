@@ -1,4 +1,4 @@
-//! Messages about keys, files and directories.
+//! Key, file and directory messages.
 
 use prost::Message;
 
@@ -20,12 +20,12 @@ pub struct KeyArgs {
     pub replication_type: Option<i32>,
     #[prost(int32, optional, tag = "6")]
     pub factor: Option<i32>,
-    /// Blocks of a commit, with their final lengths.
+    /// Blocks to commit, with their final lengths.
     #[prost(message, repeated, tag = "7")]
     pub locations: Vec<KeyLocation>,
     #[prost(message, repeated, tag = "11")]
     pub metadata: Vec<KeyValue>,
-    /// Delete a directory with everything in it.
+    /// Delete a directory recursively.
     #[prost(bool, optional, tag = "17")]
     pub recursive: Option<bool>,
     /// Whether the client wants only metadata, without block locations.
@@ -46,7 +46,7 @@ pub struct KeyArgs {
     pub expected_etag: Option<String>,
 }
 
-/// A block of a key, and where to read or write it.
+/// One of a key's blocks, and where to read or write it.
 #[derive(Clone, PartialEq, Message)]
 pub struct KeyLocation {
     #[prost(message, required, tag = "1")]

@@ -1,4 +1,4 @@
-//! Protobuf messages of Ozone and Hadoop.
+//! Ozone and Hadoop protobuf messages.
 //!
 //! They contain only the fields that Trioxide uses. Protobuf skips all others. Field numbers and
 //! types are the same as in Ozone 1.4.1 to 2.2.0. Ozone has a separate optional field for each kind

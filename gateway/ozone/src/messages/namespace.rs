@@ -1,11 +1,11 @@
-//! Messages about volumes, buckets, ACLs, tokens and the list of services.
+//! Volume, bucket, ACL, token and service list messages.
 
 use bytes::Bytes;
 use prost::{Enumeration, Message};
 
 use super::common::{ErasureCoding, KeyValue, TokenProto};
 
-/// Value of a quota that is not set.
+/// Sentinel for an unset quota.
 pub const NO_QUOTA: i64 = -1;
 
 #[derive(Clone, PartialEq, Message)]
@@ -81,7 +81,7 @@ pub struct ListVolumes {
     pub user: Option<String>,
     #[prost(string, optional, tag = "3")]
     pub prefix: Option<String>,
-    /// Name of the last volume of the previous page.
+    /// Last volume name on the previous page.
     #[prost(string, optional, tag = "4")]
     pub previous: Option<String>,
     #[prost(uint32, optional, tag = "5")]
@@ -92,9 +92,9 @@ pub struct ListVolumes {
 #[repr(i32)]
 pub enum VolumeScope {
     Unspecified = 0,
-    /// The volumes of the requester.
+    /// The requester's own volumes.
     Own = 1,
-    /// The volumes of a named user.
+    /// The specified user's volumes.
     User = 2,
     Cluster = 3,
 }
@@ -163,14 +163,14 @@ pub struct BucketInfo {
     pub replication: Option<DefaultReplication>,
 }
 
-/// Encryption of all files in a bucket with a key from Hadoop's key management server.
+/// Bucket-wide encryption using a key from Hadoop KMS.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct BucketEncryption {
     #[prost(string, required, tag = "1")]
     pub key: String,
 }
 
-/// How new files in a bucket are replicated if the client does not choose.
+/// Default replication for new files in a bucket.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub struct DefaultReplication {
     #[prost(message, optional, tag = "3")]
@@ -230,7 +230,7 @@ pub struct BucketChange {
 pub struct ListBuckets {
     #[prost(string, required, tag = "1")]
     pub volume: String,
-    /// Name of the last bucket of the previous page.
+    /// Last bucket name on the previous page.
     #[prost(string, optional, tag = "2")]
     pub start: Option<String>,
     #[prost(string, optional, tag = "3")]
@@ -267,7 +267,7 @@ pub enum AclObjectKind {
     Prefix = 4,
 }
 
-/// One entry of an ACL.
+/// An ACL entry.
 #[derive(Clone, PartialEq, Message)]
 pub struct AclInfo {
     #[prost(enumeration = "AclGrantee", required, tag = "1")]

@@ -1,4 +1,4 @@
-//! Requests to the OM, and its responses.
+//! OM requests and responses.
 
 use prost::{Enumeration, Message, Oneof};
 
@@ -108,7 +108,7 @@ impl Command {
 
 #[derive(Clone, PartialEq, Message)]
 pub struct Request {
-    /// A [`Command`], or the number of one that Trioxide does not know.
+    /// A [`Command`], or an unrecognized command number.
     #[prost(int32, required, tag = "1")]
     pub command: i32,
     #[prost(string, optional, tag = "2")]

@@ -1,4 +1,4 @@
-//! Hadoop RPC headers, and the messages of the SASL handshake.
+//! Hadoop RPC headers and SASL handshake messages.
 
 use bytes::Bytes;
 use prost::{Enumeration, Message};
@@ -77,7 +77,7 @@ pub enum ErrorDetail {
 /// Sent once per connection, before the first call.
 #[derive(Clone, PartialEq, Message)]
 pub struct ConnectionContext {
-    /// Empty after a login with a token, because the token identifies the user.
+    /// Empty after token authentication, because the token identifies the user.
     #[prost(message, optional, tag = "2")]
     pub user: Option<UserInformation>,
     #[prost(string, optional, tag = "3")]
@@ -92,7 +92,7 @@ pub struct UserInformation {
     pub real_user: Option<String>,
 }
 
-/// Names the method of a call. The method's request follows it in the same frame.
+/// Identifies the method being called. The request follows in the same frame.
 #[derive(Clone, PartialEq, Message)]
 pub struct MethodHeader {
     #[prost(string, required, tag = "1")]
@@ -103,7 +103,7 @@ pub struct MethodHeader {
     pub protocol_version: u64,
 }
 
-/// A step of the login, from either side.
+/// One step of the SASL handshake, sent by either side.
 #[derive(Clone, PartialEq, Message)]
 pub struct SaslMessage {
     #[prost(uint32, optional, tag = "1")]

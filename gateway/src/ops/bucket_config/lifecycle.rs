@@ -14,7 +14,7 @@ use crate::context::OpContext;
 use crate::operation::{Operation, S3Request};
 use crate::reply::{self, Reply};
 
-/// Maximum size of a document. Enough for a thousand rules of typical size.
+/// Maximum document size. Enough for a thousand rules of typical size.
 const MAX_BODY: usize = 1 << 20;
 const MINIMUM: &str = "x-amz-transition-default-minimum-object-size";
 

@@ -1,4 +1,4 @@
-//! `PutBucketLogging`, and `GetBucketLogging`, whose response also says when logging was
+//! `PutBucketLogging`, and `GetBucketLogging`, whose response also reports when logging was
 //! configured.
 
 use bucket_config::{ConfigKind, Document, LoggingConfiguration};

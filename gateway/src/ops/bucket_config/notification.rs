@@ -12,7 +12,7 @@ use crate::context::OpContext;
 use crate::operation::{Operation, S3Request};
 use crate::reply::{self, Reply};
 
-/// Maximum size of a document. Enough for a hundred destinations.
+/// Maximum document size. Enough for a hundred destinations.
 const MAX_BODY: usize = 512 << 10;
 const SKIP_VALIDATION: &str = "x-amz-skip-destination-validation";
 

@@ -14,8 +14,8 @@ use crate::context::OpContext;
 use crate::operation::{Operation, S3Request};
 use crate::reply::{self, Reply, ReplyBody};
 
-/// Maximum size of a document. It is larger than the OM's limit, so that the OM rejects large
-/// policies with an error that states the actual limit.
+/// Maximum document size. It is larger than the OM's limit, so that the OM rejects large policies
+/// with an error that states the actual limit.
 const MAX_BODY: usize = 64 << 10;
 const CONFIRM: &str = "x-amz-confirm-remove-self-bucket-access";
 

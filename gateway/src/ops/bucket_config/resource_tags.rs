@@ -1,4 +1,4 @@
-//! Tags of buckets in the S3 Control API. Terraform's AWS provider uses them instead of
+//! Bucket tags in the S3 Control API. Terraform's AWS provider uses them instead of
 //! `PutBucketTagging`.
 //! <https://docs.aws.amazon.com/AmazonS3/latest/API/API_control_TagResource.html>
 

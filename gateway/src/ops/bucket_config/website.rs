@@ -12,7 +12,7 @@ use crate::context::OpContext;
 use crate::operation::{Operation, S3Request};
 use crate::reply::{self, Reply};
 
-/// Maximum size of a document. Enough for fifty rules that name two keys each.
+/// Maximum document size. Enough for fifty rules with two keys each.
 const MAX_BODY: usize = 256 << 10;
 const UNSEEN: &str = "Websites of buckets outside the volume s3v are not implemented: \
     visitors do not sign their requests, and unsigned requests see only the buckets in s3v.";

@@ -1,8 +1,8 @@
-//! The data port: the protocol of Ozone's datanodes over gRPC.
+//! The data port, which serves the Ozone datanode protocol over gRPC.
 //!
-//! Clients see an object as a series of blocks of [`READ_BLOCK`] bytes. A block's container id is
-//! the id of the object, and its local id is the number of the block. Clients send a token with
-//! each request. The token says which object they may access, and on whose behalf.
+//! Clients see an object as a series of blocks of [`READ_BLOCK`] bytes. A block's container ID is
+//! the object ID, and its local ID is the block index. Each request carries a token that specifies
+//! which object the client may access, and on whose behalf.
 
 mod paced_response;
 mod reads;
@@ -24,10 +24,10 @@ pub(super) use server::serve;
 pub(super) use tokens::BlockTokens;
 use tokens::{Grant, ReadGrant};
 
-/// Size of the blocks that clients see when they read.
+/// Client-visible block size for reads.
 pub(super) const READ_BLOCK: u64 = 256 << 20;
-/// Size of the blocks that clients write. It must be larger than the 32 MiB that a client may have
-/// to send again, or the client deadlocks.
+/// Client-visible block size for writes. It must exceed the 32 MiB that a client may have to
+/// resend, or the client deadlocks.
 pub(super) const WRITE_BLOCK: u64 = 256 << 20;
 
 impl FrontEnd {
@@ -80,7 +80,7 @@ fn uuid(name: &str) -> (String, Uuid) {
 }
 
 impl Command<'_> {
-    /// Returns the locations of an object's bytes, for reading.
+    /// Returns the block locations for reading an object.
     pub(super) fn read_locations(
         &self,
         bucket: &BucketPath,

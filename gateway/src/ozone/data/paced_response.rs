@@ -18,8 +18,7 @@ use crate::memory::{MemoryReservation, Pace};
 /// Size of the pieces that are passed to the HTTP/2 layer. That layer polls for the next piece only
 /// when the client has read more, which lets us measure the client's speed.
 const PIECE: usize = 128 << 10;
-/// Maximum size of a response that needs no memory reservation, because it fits into the
-/// connection's buffers.
+/// Responses up to this size fit in the connection's buffers and need no memory reservation.
 const SMALL: usize = 16 << 10;
 /// Time limit for the client to read a response. Ozone's clients give up after 30 seconds.
 const ACCEPT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -53,7 +52,7 @@ impl Watch {
     }
 }
 
-/// Memory of a response. Dropping it stops the timer.
+/// Memory held by a response. Dropping it stops the timer.
 struct Held {
     _room: MemoryReservation,
     _sent: oneshot::Sender<()>,

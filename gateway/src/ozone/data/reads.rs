@@ -17,13 +17,13 @@ use crate::data::{ObjectSource, ReadObject};
 use crate::ops::located;
 use crate::ozone::call::Command;
 
-/// Size of the chunks that clients see. A client requests at most one chunk at a time.
+/// Client-visible chunk size. A client requests at most one chunk at a time.
 const CHUNK: u64 = 4 << 20;
 /// Number of bytes that each checksum covers. Clients read at least this many bytes at a time, so a
 /// larger number makes large reads cheaper and small ones more expensive.
 const BYTES_PER_CHECKSUM: u32 = 1 << 20;
 
-/// The part of an object that one visible block contains.
+/// The range of an object covered by one visible block.
 struct Block<'a> {
     grant: &'a ReadGrant,
     object: ObjectId,

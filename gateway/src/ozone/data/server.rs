@@ -1,4 +1,4 @@
-//! gRPC server of the data port. A client opens a new stream for each request, sends one message,
+//! The data port's gRPC server. A client opens a new stream for each request, sends one message,
 //! and reads one response.
 
 use std::convert::Infallible;
@@ -46,7 +46,7 @@ const WINDOW: u32 = 1 << 20;
 /// Time limit for a request. It is longer than the clients' own limit of 30 seconds.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Interval between pings on an idle connection, and the time limit for the response to a ping.
+/// Keepalive ping interval for idle connections, also used as the ping timeout.
 const PING_EVERY: Duration = Duration::from_secs(60);
 const PING_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -128,7 +128,7 @@ async fn serve_stream(
 struct BlockService {
     front: Arc<FrontEnd>,
     remote: SocketAddr,
-    /// Notified when the connection must end.
+    /// Notified when the connection must be closed.
     stalled: Arc<Notify>,
 }
 

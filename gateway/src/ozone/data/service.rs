@@ -1,4 +1,4 @@
-//! Handles requests in the protocol of Ozone's datanodes.
+//! Handles Ozone datanode protocol requests.
 
 use std::borrow::Cow;
 use std::net::SocketAddr;
@@ -51,7 +51,7 @@ impl From<Refusal> for Failure {
 impl From<WriteError> for Failure {
     fn from(error: WriteError) -> Self {
         let result = match error {
-            // This result makes the client request another block and send the bytes again.
+            // This result makes the client request another block and resend the data.
             WriteError::Failed(_) => ResultCode::ContainerNotOpen,
             WriteError::NotOpen | WriteError::Order | WriteError::Lost => ResultCode::IoException,
         };
@@ -142,7 +142,7 @@ impl FrontEnd {
         let chunk = chunk.ok_or_else(|| malformed("the chunk is missing"))?;
         let data: Bytes = data.unwrap_or_default();
         if data.len() as u64 != chunk.length {
-            return Err(malformed("the length of the chunk differs from the declared length"));
+            return Err(malformed("the chunk does not match its declared length"));
         }
         chunks::verify(&data, &chunk.checksums)
             .map_err(|error| Failure::new(ResultCode::ChecksumMismatch, error.to_string()))?;

@@ -1,7 +1,7 @@
 //! Tokens for the data port.
 //!
-//! A token contains the identity of the client, the object that it may access, and a MAC with a key
-//! that only this process knows. Other gateways reject the token, and so does this one after a
+//! A token contains the identity of the client, the object that it may access, and a MAC under a
+//! key private to this process. Other gateways reject the token, and so does this one after a
 //! restart. Clients then ask the OM for new locations.
 
 use aws_lc_rs::hmac::{HMAC_SHA256, Key, sign, verify};
@@ -19,7 +19,7 @@ use super::super::identity::Caller;
 const LIFETIME: Millis = Millis(24 * 3600 * 1000);
 const MAC_BYTES: usize = 32;
 
-/// Creates and checks tokens.
+/// Issues and verifies block tokens.
 pub(crate) struct BlockTokens(Key);
 
 /// Permissions and identity that a token grants to its bearer.
@@ -28,7 +28,7 @@ pub(crate) struct Grant {
     pub(super) access_key: AccessKeyId,
     pub(super) secret_version: u64,
     pub(super) user: DisplayUser,
-    /// Id of the object to read, or number of the file to write.
+    /// ID of the object to read, or handle of the open file to write.
     pub(super) object: u64,
     /// `None` for a write token.
     pub(super) read: Option<ReadGrant>,

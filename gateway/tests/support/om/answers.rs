@@ -1,4 +1,4 @@
-//! Rejections of the in-memory OM.
+//! Rejections returned by the in-memory OM.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Objects of the in-memory OM.
+//! Object operations for the in-memory OM.
 
 use super::*;
 

@@ -53,7 +53,7 @@ pub(super) fn upload_info(upload: &Upload) -> UploadInfo {
     }
 }
 
-/// Returns the name of the bucket in [`State::buckets`].
+/// Returns the bucket's key in [`State::buckets`].
 pub(super) fn at(bucket: &BucketPath) -> String {
     bucket.to_string()
 }

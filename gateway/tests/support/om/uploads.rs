@@ -1,4 +1,4 @@
-//! Multipart uploads of the in-memory OM.
+//! Multipart upload operations for the in-memory OM.
 
 use super::*;
 

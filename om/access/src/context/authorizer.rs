@@ -1,4 +1,4 @@
-//! Authorizes actions on many objects for one request.
+//! Batch authorization for multi-object requests.
 
 use std::cell::OnceCell;
 
@@ -14,7 +14,7 @@ use super::{AuthzContext, Target};
 use crate::bucket_access_rules::ParsedPolicy;
 use crate::{Denied, Identity, Member};
 
-/// Authorizes actions on many objects for one request, such as the keys of DeleteObjects.
+/// Authorizes a multi-object request, such as DeleteObjects.
 ///
 /// Everything that does not depend on the object is computed once: the condition keys, the
 /// policies, and the results of their conditions. All decisions share one work budget.
@@ -28,7 +28,7 @@ pub struct Authorizer<'s> {
     budget: Budget,
     /// Context for decisions that do not depend on an existing object. Created on first use.
     context: OnceCell<Context<'s>>,
-    /// Cached results of the policies' conditions in this context.
+    /// Policy condition results cached for this context.
     known: KnownConditions,
 }
 
@@ -138,8 +138,8 @@ impl<'s> Authorizer<'s> {
             _ => None,
         };
         let of_object;
-        // A condition on tags can have different results for a directory and for a key, so the
-        // cached results do not apply.
+        // A tag condition can evaluate differently for a directory and for a key, so the cached
+        // results do not apply.
         let has_own_conditions =
             target.object().is_some() || matches!(target, Target::Directory(_));
         let (context, known) = if has_own_conditions || listed.is_some() {

@@ -1,4 +1,4 @@
-//! Tests the access that the ACLs of buckets and objects grant.
+//! Tests access granted by bucket and object ACLs.
 
 use super::*;
 

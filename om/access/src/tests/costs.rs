@@ -1,4 +1,4 @@
-//! Tests the work budget for evaluating the policies of one request.
+//! Tests the per-request work budget for policy evaluation.
 
 use super::*;
 

@@ -13,7 +13,7 @@ const READ_IAM: &str = r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow"
 /// A user in another account.
 const USER: &str = "arn:aws:iam::1:user/x";
 
-/// Returns a namespace with the user `carol` in Ada's account, and an access key of this user.
+/// Returns a namespace with the user `carol` in Ada's account, along with her access key.
 fn with_carol() -> (Namespace, AccessKeyId) {
     let mut om = Namespace::with_users(["ada"]);
     om.iam("ada", "CreateUser", &[("UserName", "carol"), ("Path", "/dev/")]);

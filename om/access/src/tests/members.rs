@@ -1,5 +1,4 @@
-//! Tests that the policies of users and sessions also apply to the ACL, tags and locks that a write
-//! sets.
+//! Tests that user and session policies also apply to the ACL, tags and locks that a write sets.
 
 use std::sync::Arc;
 
@@ -27,7 +26,7 @@ fn deny(actions: &str) -> String {
 
 impl Photos {
     /// Returns the user `carol` of the account, with a policy that contains these statements. If
-    /// `session` contains statements, returns a session of this user that is limited by them.
+    /// `session` contains statements, returns a session for her with those as its session policy.
     fn carol(&mut self, account: &str, statements: &str, session: Option<&str>) -> Identity {
         let id = UserId(account.into());
         if iam::user(&self.om.tables, &id, "carol").expect("memory").is_none() {

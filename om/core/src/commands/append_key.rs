@@ -49,7 +49,7 @@ pub struct AppendKey {
     pub max_size: u64,
     #[n(9)]
     pub now: Timestamp,
-    /// Source of the change for event notifications. `None` if the bucket has no notifications.
+    /// Request origin reported in event notifications. `None` if the bucket has no notifications.
     #[n(10)]
     pub origin: Option<Origin>,
 }
@@ -113,8 +113,8 @@ impl AppendKey {
             etag: current.head.etag,
             size: current.head.size,
         };
-        // The object may have been moved to blocks with a different replication since the session
-        // was opened.
+        // The object may have been moved to blocks with a different replication config since the
+        // session was opened.
         let kept =
             session.storage.as_ref().map_or(bucket.replication, |storage| storage.replication);
         if base != self.base || kept != current.body.replication.unwrap_or(bucket.replication) {
@@ -139,7 +139,7 @@ impl AppendKey {
         Ok(appended)
     }
 
-    /// Returns the object's row, extended by the new part, and the unused blocks of the session.
+    /// Returns the object's row, extended by the new part, and the session's unused blocks.
     fn longer(
         self,
         mut row: KeyRow,

@@ -1,4 +1,4 @@
-//! Rotates, disables or enables a key of the built-in KMS.
+//! Rotates, disables or enables a key in the built-in KMS.
 
 use minicbor::{Decode, Encode};
 use tables::WriteTables;
@@ -21,9 +21,8 @@ pub struct ChangeKmsKey {
 
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub enum KmsKeyChange {
-    /// Adds a version of the key. New data keys are encrypted with it, and earlier versions still
-    /// decrypt the data keys that they encrypted. The new version must have the next version
-    /// number.
+    /// Adds a key version. New data keys are encrypted with it, and earlier versions still decrypt
+    /// the data keys that they encrypted. The new version must have the next version number.
     #[n(0)]
     Rotate(#[n(0)] SealedKey),
     #[n(1)]
@@ -42,7 +41,7 @@ pub enum ChangeKmsKeyRejected {
     TooManyVersions,
 }
 
-/// Maximum number of versions of a key. All versions are in one row, which must stay small: it is
+/// Maximum number of versions per key. All versions are in one row, which must stay small: it is
 /// read for every object that is encrypted with the key. With one rotation per month, the limit is
 /// reached after 80 years.
 const MAX_VERSIONS: usize = 1000;

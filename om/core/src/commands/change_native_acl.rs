@@ -87,8 +87,8 @@ impl NativeChange {
     }
 }
 
-/// Adds entries to an ACL. If the ACL already has an entry for the same grantee and scope, that
-/// entry gets the additional rights.
+/// Adds entries to an ACL. If the ACL already has an entry for the same grantee and scope, the
+/// rights are merged into it.
 fn add(mut acl: NativeAcl, entries: Vec<NativeEntry>) -> NativeAcl {
     for new in entries {
         match acl
@@ -137,7 +137,7 @@ impl ChangeNativeAcl {
                         usize::from(there.first().is_some_and(|key| key.len() == size_of::<u64>()));
                     if there.len() - own >= MAX_ACL_PREFIXES {
                         return Err(too_many(format!(
-                            "at most {MAX_ACL_PREFIXES} prefixes of a bucket can have an ACL"
+                            "at most {MAX_ACL_PREFIXES} prefixes per bucket can have an ACL"
                         ))
                         .into());
                     }

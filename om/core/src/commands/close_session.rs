@@ -9,7 +9,7 @@ use super::{ApplyResult, Never};
 use crate::blocks::FreedBlocks;
 use crate::rows::Session;
 
-/// Frees the blocks of a session. Does nothing if the session has already ended.
+/// Frees a session's blocks. Does nothing if the session has already ended.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct CloseSession {
     #[n(0)]

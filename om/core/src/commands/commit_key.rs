@@ -32,7 +32,7 @@ pub struct CommitKey {
     pub session: Session,
     #[n(1)]
     pub key: ObjectKey,
-    /// Blocks in the order of the object's bytes.
+    /// The object's blocks, in offset order.
     #[n(2)]
     pub blocks: Vec<CommittedBlock>,
     #[n(3)]
@@ -46,7 +46,7 @@ pub struct CommitKey {
     pub storage_class: Option<String>,
     #[n(7)]
     pub condition: WriteCondition,
-    /// Owner of the object. `None` means the owner of the bucket.
+    /// Object owner. `None` means the bucket owner.
     #[n(8)]
     pub owner: Option<UserId>,
     #[n(9)]
@@ -55,7 +55,7 @@ pub struct CommitKey {
     pub lock: Option<ObjectLock>,
     #[n(11)]
     pub acl: Option<Acl>,
-    /// Source of the change for event notifications. `None` if the bucket has no notifications.
+    /// Request origin reported in event notifications. `None` if the bucket has no notifications.
     #[n(12)]
     pub origin: Option<Origin>,
     /// `None` allows the commit to replace any object.
@@ -75,7 +75,7 @@ pub enum CommitKeyRejected {
     NoSuchKey,
     #[n(4)]
     ForeignBlock,
-    /// The commit contains a lock, but object lock is not enabled for the bucket.
+    /// The commit requests a lock, but Object Lock is not enabled for the bucket.
     #[n(5)]
     NoObjectLock,
     /// The request may not replace the existing object, because it belongs to another account.
@@ -159,7 +159,7 @@ impl CommitKey {
     }
 }
 
-/// Returns the encryption and the plaintext size of the object.
+/// Returns the object's encryption settings and plaintext size.
 fn encryption_and_size(
     session: &SessionRow,
     stored: u64,

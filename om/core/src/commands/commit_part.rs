@@ -1,4 +1,4 @@
-//! Commits a part of an upload.
+//! Commits a multipart upload part.
 
 use minicbor::{Decode, Encode};
 use om_types::{CommittedBlock, QuotaExceeded};
@@ -92,7 +92,7 @@ impl CommitPart {
         let upload = rows::get::<UploadRow>(tables, UPLOADS, &upload_key(&self.at))?
             .ok_or(CommitPartRejected::NoSuchUpload)?;
         let sorted = sort_blocks(session, &self.blocks).ok_or(CommitPartRejected::ForeignBlock)?;
-        // If the replication is different, the session was opened for another upload.
+        // A replication mismatch means the session was opened for a different upload.
         if session.storage.as_ref().map(|storage| storage.replication) != upload.replication {
             return Err(CommitPartRejected::NoSuchSession.into());
         }
@@ -121,7 +121,7 @@ impl CommitPart {
     }
 }
 
-/// Returns the salt and the plaintext size of the part.
+/// Returns the part's salt and plaintext size.
 fn salt_and_size(
     upload: &UploadRow,
     session: &SessionRow,

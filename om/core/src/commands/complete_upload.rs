@@ -1,4 +1,4 @@
-//! Completes a multipart upload. Its parts become one object.
+//! Completes a multipart upload by assembling its parts into an object.
 
 use minicbor::{Decode, Encode};
 use om_types::{CompletedPart, PathConflict, QuotaExceeded, WriteCondition};
@@ -23,8 +23,8 @@ use crate::rows::{
 use crate::sizes;
 use crate::tables::{COMPLETED_BY_TIME, COMPLETED_UPLOADS, PARTS, UPLOADS};
 
-/// Creates one object from the parts that the client named, frees the other parts, and stores the
-/// reply for clients that retry the completion.
+/// Assembles the client-specified parts into an object, frees the remaining parts, and stores the
+/// reply in case the client retries.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct CompleteUpload {
     #[n(0)]
@@ -106,7 +106,7 @@ impl CompleteUpload {
         paths::check(tables, bucket.id, &self.at.key, size)?;
         let replaced = namespace::current(tables, bucket.id, &self.at.key)?;
         self.condition.check(replaced.as_ref().map(|row| &row.head.etag))?;
-        // The usage of the bucket already includes the parts, so the object adds no bytes.
+        // The parts already count toward bucket usage, so the object adds no bytes.
         quota::check_object(tables, &bucket, &self.at.key, 0)?;
 
         let mut freed = FreedBlocks::default();
@@ -122,7 +122,7 @@ impl CompleteUpload {
         Ok(answer)
     }
 
-    /// Returns the parts that the client named, if they have not changed since the client listed
+    /// Returns the client-specified parts, provided they have not changed since the client listed
     /// them.
     fn named_parts(
         &self,
@@ -163,8 +163,8 @@ impl CompleteUpload {
         size.filter(|size| *size <= self.max_size).ok_or(CompleteUploadRejected::TooLarge)
     }
 
-    /// Removes the upload with all its parts. The new object takes over the block references of the
-    /// named parts. The block references of all other parts are dropped.
+    /// Removes the upload and all its parts. The selected parts' block references pass to the new
+    /// object, and the rest are dropped.
     fn remove_upload(
         &self,
         tables: &mut dyn WriteTables,

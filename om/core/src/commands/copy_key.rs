@@ -28,7 +28,7 @@ use crate::sizes;
 /// Encryption of a copy: either requested by the client, or the bucket's default.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct CopyEncryption {
-    // Earlier releases used the number 1 for a field that no longer exists.
+    // Field number 1 is reserved: earlier releases used it.
     #[n(0)]
     pub scheme: CopyScheme,
 }
@@ -52,8 +52,8 @@ pub enum CopyScheme {
 }
 
 impl CopyEncryption {
-    /// Returns the encryption of the copy, if the copy can share the stored bytes and the data key
-    /// of the source.
+    /// Returns the copy's encryption settings, if it can share the source's stored bytes and data
+    /// key.
     fn of_source(
         wanted: Option<&Self>,
         source: &KeyRow,
@@ -104,29 +104,28 @@ pub struct CopyKey {
     pub max_size: u64,
     #[n(9)]
     pub now: Timestamp,
-    /// Replaces the checksum of the source. The gateway reads the source to compute this checksum,
-    /// and sets `if_match` in the source conditions to the ETag of the bytes that it read. If the
+    /// Overrides the source's checksum. The gateway reads the source to compute this checksum, and
+    /// sets `if_match` in the source conditions to the ETag of the bytes that it read. If the
     /// source changes in the meantime, the copy fails instead of getting a wrong checksum.
     #[n(10)]
     pub checksum: Option<ObjectChecksum>,
-    /// Lock of the copy. It is never inherited from the source.
+    /// Object Lock settings for the copy. Never inherited from the source.
     #[n(11)]
     pub lock: Option<ObjectLock>,
-    /// Replaces the tags of the source.
+    /// Overrides the source's tags.
     #[n(12)]
     pub tags: Option<Vec<(String, String)>>,
     /// `None` if the copy is not encrypted.
     #[n(13)]
     pub encryption: Option<CopyEncryption>,
-    /// ACL of the copy. It is never inherited from the source.
+    /// ACL for the copy. Never inherited from the source.
     #[n(14)]
     pub acl: Option<Acl>,
-    /// Replication of the copy's blocks. `None` means the replication of the bucket.
+    /// Replication config for the copy's blocks. `None` uses the bucket's.
     #[n(15)]
     pub replication: Option<Replication>,
-    /// Website redirect of the copy. It is never inherited from the source. It is ignored if
-    /// `attributes` replaces the attributes of the source, because the new attributes contain the
-    /// redirect.
+    /// Website redirect for the copy. Never inherited from the source. Ignored if `attributes` is
+    /// set, because the replacement attributes carry their own redirect.
     #[n(16)]
     pub website_redirect: Option<String>,
     /// Source of the change for event notifications. `None` if the bucket has no notifications.
@@ -165,7 +164,7 @@ pub enum CopyKeyRejected {
     OntoItself,
     #[n(8)]
     TooLarge,
-    /// The request contains a lock, but object lock is not enabled for the bucket.
+    /// The request specifies a lock, but Object Lock is not enabled for the bucket.
     #[n(9)]
     NoObjectLock,
     /// The copy cannot share the stored bytes of the source. The caller must read the bytes and
@@ -233,8 +232,8 @@ impl CopyKey {
         let was_right = sizes::object_mismatch(&source).is_none();
         let mut parts = source.body.parts;
         if self.checksum.is_some() {
-            // Drop the checksums of the parts, because they may use a different algorithm than the
-            // new checksum.
+            // Drop the part checksums, because they may use a different algorithm than the new
+            // checksum.
             parts.iter_mut().for_each(|part| part.checksum = None);
         }
         let object = NewObject {
@@ -272,10 +271,10 @@ impl CopyKey {
     /// Returns whether this command would copy the current version onto itself without any change,
     /// which S3 rejects.
     ///
-    /// S3 accepts such a copy if the request names a storage class or a website redirect, or if the
-    /// copy is encrypted. The values may be the same as before, because clients use these copies to
-    /// rewrite objects in place. A request without a storage class moves the object to `STANDARD`,
-    /// but this does not count as a change.
+    /// S3 accepts such a copy if the request specifies a storage class or a website redirect, or if
+    /// the copy is encrypted. The values may be the same as before, because clients use these
+    /// copies to rewrite objects in place. A request without a storage class moves the object to
+    /// `STANDARD`, but this does not count as a change.
     fn changes_nothing(&self, source: &KeyRow, replaced: Option<&KeyRow>) -> bool {
         let is_itself = self.source.bucket == self.bucket
             && self.source.key == self.key

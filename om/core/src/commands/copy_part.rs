@@ -1,4 +1,4 @@
-//! Copies a range of an object as a part of an upload, without copying its blocks.
+//! Creates an upload part from an object's byte range, without copying its blocks.
 
 use md5::{Digest, Md5 as Md5Hasher};
 use minicbor::{Decode, Encode};

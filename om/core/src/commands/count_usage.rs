@@ -1,4 +1,4 @@
-//! Counts the usage of buckets that were created by releases without usage accounting.
+//! Backfills usage for buckets that predate usage accounting.
 
 use minicbor::{Decode, Encode};
 use om_types::Usage;
@@ -57,7 +57,7 @@ impl CountUsage {
     }
 }
 
-/// Returns the first bucket with this id or a higher one.
+/// Returns the first bucket whose id is at least `id`.
 fn bucket_from(tables: &dyn ReadTables, id: BucketId) -> Result<Option<BucketRow>, StorageFault> {
     let mut found = None;
     tables.scan(BUCKETS, &bucket_key(id), &mut |_, value| {

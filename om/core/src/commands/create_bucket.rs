@@ -31,7 +31,7 @@ pub struct CreateBucket {
     pub limit: u32,
     #[n(6)]
     pub now: Timestamp,
-    /// Whether the bucket has object lock, which also enables versioning. `None` means no.
+    /// Whether to enable Object Lock, which also enables versioning. Defaults to `false`.
     #[n(7)]
     pub object_lock: Option<bool>,
     /// `None` means private.
@@ -41,7 +41,7 @@ pub struct CreateBucket {
     pub ownership: Option<OwnershipControls>,
     #[n(10)]
     pub tags: Option<BucketTags>,
-    /// `None` means flat keys.
+    /// `None` means the flat layout.
     #[n(11)]
     pub layout: Option<BucketLayout>,
 }

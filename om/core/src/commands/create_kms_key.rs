@@ -13,7 +13,7 @@ use crate::tables::KMS_KEYS;
 pub struct CreateKmsKey {
     #[n(0)]
     pub id: KmsKeyId,
-    /// First version of the key. The leader generated and encrypted it.
+    /// First key version, generated and encrypted by the leader.
     #[n(1)]
     pub sealed: SealedKey,
     #[n(2)]

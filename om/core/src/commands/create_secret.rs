@@ -9,9 +9,9 @@ use super::ensure_user::{SealedAccessKey, access_keys, put_pair};
 use crate::namespace;
 use crate::rows::{AccessKeyId, UserId};
 
-/// Creates an access key for an account that has none. An account can get a second key only to
-/// rotate the first one, and both are valid until the first one is revoked. The command never
-/// returns an existing secret, because a secret is shown only once.
+/// Creates an access key for an account that has none. A second key is allowed only for rotation,
+/// and both are valid until the first one is revoked. The command never returns an existing secret,
+/// because a secret is shown only once.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct CreateSecret {
     #[n(0)]
@@ -20,13 +20,12 @@ pub struct CreateSecret {
     pub pair: SealedAccessKey,
     #[n(2)]
     pub now: Timestamp,
-    /// Whether the new key may be created in addition to an existing one. `None` means no.
+    /// Whether the new key may coexist with an existing one. Defaults to `false`.
     #[n(3)]
     pub rotates: Option<bool>,
 }
 
-/// Maximum number of access keys that belong to an account itself, not to its IAM users. AWS has
-/// the same limit for each IAM user.
+/// Maximum number of root access keys per account. AWS has the same limit per IAM user.
 const MAX_PAIRS: usize = 2;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]

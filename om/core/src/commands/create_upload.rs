@@ -19,7 +19,7 @@ use crate::tables::UPLOADS;
 pub struct CreateUpload {
     #[n(0)]
     pub at: UploadKey,
-    /// Account that starts the upload. `None` means the owner of the bucket.
+    /// Account that initiates the upload. `None` means the bucket owner.
     #[n(1)]
     pub initiator: Option<UserId>,
     #[n(2)]
@@ -32,7 +32,7 @@ pub struct CreateUpload {
     pub now: Timestamp,
     #[n(6)]
     pub lock: Option<ObjectLock>,
-    /// Encryption of all parts. `None` if they are not encrypted.
+    /// Encryption settings shared by all parts. `None` if unencrypted.
     #[n(7)]
     pub encryption: Option<Encryption>,
     #[n(8)]
@@ -40,7 +40,7 @@ pub struct CreateUpload {
     /// Owner of the completed object. `None` means the initiator.
     #[n(9)]
     pub owner: Option<UserId>,
-    /// Replication of the parts' blocks. `None` means the replication of the bucket.
+    /// Replication config for the parts' blocks. `None` uses the bucket's.
     #[n(10)]
     pub replication: Option<Replication>,
 }
@@ -49,7 +49,7 @@ pub struct CreateUpload {
 pub enum CreateUploadRejected {
     #[n(0)]
     NoSuchBucket,
-    /// The request contains a lock, but object lock is not enabled for the bucket.
+    /// The request specifies a lock, but Object Lock is not enabled for the bucket.
     #[n(1)]
     NoObjectLock,
     #[n(20)]
@@ -66,7 +66,7 @@ impl CreateUpload {
         if self.lock.is_some() && bucket.object_lock.is_none() {
             return Err(CreateUploadRejected::NoObjectLock.into());
         }
-        // Directories have no bytes, so an upload cannot create one. Reject it before the client
+        // Directories hold no data, so an upload cannot create one. Reject it before the client
         // sends the first part.
         paths::check(tables, bucket.id, &self.at.key, 1)?;
         let initiator = self.initiator.unwrap_or(bucket.owner);

@@ -15,14 +15,13 @@ use crate::rows::{
 };
 use crate::tables::{DELEGATION_TOKENS, SESSIONS, SESSIONS_BY_EXPIRY};
 
-/// Maximum number of tokens per account. Lists of tokens are not paginated, so they must stay
-/// short.
+/// Maximum number of tokens per account. Token listings are not paginated, so they must stay short.
 pub const MAX_DELEGATION_TOKENS: usize = 1_000;
-/// Maximum number of tokens per IAM user, so that one user cannot use up the limit of the account.
+/// Maximum number of tokens per IAM user, so that one user cannot exhaust the account's quota.
 const MAX_PER_USER: usize = 100;
 
-/// Assigns a number to a new token, and adds the token to the list of its account. Does nothing for
-/// other temporary credentials.
+/// Assigns a number to a new token and adds it to the account's token list. Does nothing for other
+/// temporary credentials.
 pub(super) fn issue(
     log: LogIndex,
     tables: &mut dyn WriteTables,
@@ -65,7 +64,7 @@ pub(super) fn issue(
     Ok(())
 }
 
-/// Removes a delegation token from the list of its account. Does nothing for other temporary
+/// Removes a delegation token from its account's token list. Does nothing for other temporary
 /// credentials.
 pub(super) fn forget(tables: &mut dyn WriteTables, row: &CredentialRow) {
     if let Some(delegation) = &row.delegation {
@@ -100,7 +99,7 @@ impl RenewToken {
         if row.expires <= self.now {
             return Err(IamError::new(
                 IamErrorCode::ExpiredToken,
-                "the delegation token has expired, because it was not renewed in time",
+                "the delegation token has expired because it was not renewed in time",
             )
             .into());
         }
@@ -112,7 +111,7 @@ impl RenewToken {
     }
 }
 
-/// Cancels a token. From then on, requests that are signed with it are rejected.
+/// Cancels a token. Subsequent requests signed with it are rejected.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct CancelToken {
     #[n(0)]

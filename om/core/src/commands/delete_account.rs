@@ -18,8 +18,8 @@ use crate::tables::{
     SESSIONS, SESSIONS_BY_EXPIRY, USER_BUCKETS, USERS, VOLUME_ACLS, VOLUMES,
 };
 
-/// Deletes an account with its access keys, sessions and delegation tokens. Its account number is
-/// never assigned to another account, because policies may contain it.
+/// Deletes an account along with its access keys, sessions and delegation tokens. Its account
+/// number is never assigned to another account, because policies may still refer to it.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct DeleteAccount {
     #[n(0)]
@@ -38,7 +38,7 @@ pub enum DeleteAccountRejected {
     Has(#[n(0)] AccountResource),
 }
 
-/// Tables of the resources that an account can own. Their row keys begin with the account id.
+/// Tables that hold account-owned resources. Their row keys begin with the account id.
 const BELONGINGS: [(Table, AccountResource); 6] = [
     (USER_BUCKETS, AccountResource::Buckets),
     (IAM_USERS, AccountResource::Users),
@@ -88,9 +88,9 @@ impl DeleteAccount {
     }
 }
 
-/// Deletes the account's volume, or transfers it to another account that also uses it. The ACL of
-/// the previous owner is removed. Returns `false` and changes nothing if the volume still contains
-/// buckets and no other account uses it.
+/// Deletes the account's volume, or transfers it to another account that also uses it. The previous
+/// owner's ACL is removed. Returns `false` and changes nothing if the volume still contains buckets
+/// and no other account uses it.
 fn leave_volume(
     tables: &mut dyn WriteTables,
     user: &UserRow,

@@ -46,7 +46,7 @@ impl DeleteBucket {
         tables.delete(BUCKETS, &inside);
         tables.delete(BUCKET_NAMES, &name_key(&row.volume, &row.name));
         tables.delete(USER_BUCKETS, &user_bucket_key(&row.owner, &row.volume, &row.name));
-        // There is at most one row for each kind of document.
+        // There is at most one row per configuration kind.
         for key in keys_under(tables, BUCKET_CONFIGS, &inside, usize::MAX)?.0 {
             tables.delete(BUCKET_CONFIGS, &key);
         }

@@ -46,7 +46,7 @@ pub enum DeleteKeyRejected {
     NoSuchBucket,
     #[n(1)]
     PreconditionFailed(#[n(0)] Option<Precondition>),
-    /// A retention or a legal hold protects the version.
+    /// The version is under retention or legal hold.
     #[n(2)]
     Locked,
     /// `If-Match` was given, and the key has no current version.
@@ -55,7 +55,7 @@ pub enum DeleteKeyRejected {
     /// The request may not delete the object, because it belongs to another account.
     #[n(4)]
     ForeignObject,
-    /// The key names a directory with contents, and the deletion is not recursive.
+    /// The key is a non-empty directory, and the deletion is not recursive.
     #[n(20)]
     NotEmpty,
 }
@@ -104,7 +104,7 @@ impl DeletionContext<'_> {
     }
 }
 
-/// Deletes one key, either on its own or as part of a list.
+/// Deletes one key, either on its own or as part of a batch.
 pub(super) fn delete_one(
     tables: &mut dyn WriteTables,
     entry: &DeletionContext<'_>,
@@ -150,7 +150,7 @@ fn delete_version(
     Ok(gone(removed == Some(Removed::Marker)))
 }
 
-/// Checks the conditions of a deletion against the version that it would delete.
+/// Checks a deletion's preconditions against the target version.
 fn check(deletion: &KeyDeletion, there: &VersionHead) -> Result<(), Precondition> {
     let (outcome, modified, size) = match there {
         VersionHead::Object(head) => {
@@ -242,7 +242,7 @@ fn delete_current(
     Ok(DeletedKey { version: Some(version), delete_marker: true })
 }
 
-/// Rejects a non-recursive deletion of a directory that is not empty.
+/// Rejects non-recursive deletion of a non-empty directory.
 fn refuse_contents(
     tables: &dyn ReadTables,
     bucket: BucketId,

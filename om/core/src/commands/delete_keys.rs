@@ -1,4 +1,4 @@
-//! Deletes several keys. Each deletion succeeds or fails on its own.
+//! Deletes several keys. Each deletion succeeds or fails independently.
 
 use minicbor::{Decode, Encode};
 use om_types::{DeletedKey, KeyDeletion};

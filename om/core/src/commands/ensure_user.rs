@@ -1,4 +1,4 @@
-//! Creates an account, or changes it to the given state.
+//! Creates an account or updates it to the desired state.
 
 use minicbor::{Decode, Encode};
 use tables::{ReadTables, StorageFault, WriteTables};
@@ -53,7 +53,7 @@ pub struct EnsureUser {
     pub volume: Option<VolumeName>,
 }
 
-/// An account and the access keys that belong to the account itself, not to its IAM users.
+/// An account and its root access keys (excluding those of its IAM users).
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct UserAccount {
     #[n(0)]
@@ -68,7 +68,7 @@ pub enum EnsureUserRejected {
     AccessKeyTaken,
     #[n(1)]
     EmailTaken,
-    /// The account already has this volume, which cannot change.
+    /// The account is already assigned to this volume and cannot be moved.
     #[n(2)]
     VolumeFixed(#[n(0)] VolumeName),
 }
@@ -209,7 +209,7 @@ pub(super) fn put_pair(
     Ok(())
 }
 
-/// Returns the access keys that belong to the account itself.
+/// Returns the account's root access keys.
 pub(crate) fn access_keys(
     tables: &dyn ReadTables,
     user: &UserId,

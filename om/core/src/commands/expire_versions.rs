@@ -25,7 +25,7 @@ pub struct ExpireVersions {
     /// Index of the log entry that set the rules.
     #[n(1)]
     pub rules: LogIndex,
-    /// Versions to expire. The versions of a key are sorted from the newest to the oldest.
+    /// Versions to expire, ordered newest first within each key.
     #[n(2)]
     pub ends: Vec<PlannedExpiration>,
     #[n(3)]
@@ -44,7 +44,7 @@ pub struct PlannedExpiration {
     pub sequence: Sequence,
     #[n(2)]
     pub how: VersionExpiry,
-    /// Tags that the rules checked. `None` if no rule depends on tags.
+    /// Tags the rules were evaluated against. `None` if no rule filters on tags.
     #[n(3)]
     pub tags: Option<Vec<(String, String)>>,
 }

@@ -1,10 +1,9 @@
 //! Commands, which change the namespace. Each command has its own file with its fields, its
 //! rejection type and its `apply` method.
 //!
-//! Future releases must read today's logs and snapshots. The numbers of commands and fields are
-//! therefore never reused, and if a command changes, its old form remains as a separate type.
-//! `apply` returns a reply, a rejection on which all members agree, or a fault of this member
-//! ([`ApplyResult`]).
+//! Future releases must read today's logs and snapshots. Command and field numbers are therefore
+//! never reused, and if a command changes, its old form remains as a separate type. `apply` returns
+//! a reply, a rejection on which all members agree, or a local storage fault ([`ApplyResult`]).
 
 mod abort_upload;
 mod append_key;
@@ -115,7 +114,7 @@ use types::LogIndex;
 
 use crate::apply_result::{ApplyResult, Outcome, outcome};
 
-/// A command with the types of its reply and its rejection.
+/// Associates a command with its reply and rejection types.
 pub trait Proposal: Into<Command> {
     type Reply: for<'b> Decode<'b, ()>;
     type Rejected: for<'b> Decode<'b, ()>;
@@ -151,22 +150,20 @@ impl<C> Encode<C> for Never {
 
 impl<'b, C> Decode<'b, C> for Never {
     fn decode(_: &mut minicbor::Decoder<'b>, _: &mut C) -> Result<Self, minicbor::decode::Error> {
-        Err(minicbor::decode::Error::message(
-            "the result contains a rejection, but this command has none",
-        ))
+        Err(minicbor::decode::Error::message("unexpected rejection from an infallible command"))
     }
 }
 
 macro_rules! commands {
     ($($number:tt $name:ident -> $reply:ty, rejects $rejected:ty;)*) => {
-        /// A command, as stored in the Raft log of the namespace.
+        /// A command, as stored in the namespace's Raft log.
         #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
         pub enum Command {
             $(#[n($number)] $name(#[n(0)] $name),)*
         }
 
         impl Command {
-            /// Runs the command on tables that track the usage of buckets.
+            /// Runs the command on tables that track bucket usage.
             pub(crate) fn run(
                 self,
                 log: LogIndex,
@@ -181,7 +178,7 @@ macro_rules! commands {
                 }
             }
 
-            /// Returns the name of the command for metrics and traces.
+            /// Returns the command name for metrics and traces.
             pub fn name(&self) -> &'static str {
                 match self {
                     $(Self::$name(_) => stringify!($name),)*
@@ -198,8 +195,8 @@ macro_rules! commands {
                 type Reply = $reply;
                 type Rejected = $rejected;
 
-                // Not a default method of the trait, so that it is compiled once in this crate and
-                // not in every caller.
+                // Not a default trait method, so that it is compiled once in this crate and not in
+                // every caller.
                 fn answer(bytes: &[u8]) -> Outcome<$reply, $rejected> {
                     tables::decode(bytes, "answer")
                 }

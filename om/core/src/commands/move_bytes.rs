@@ -1,4 +1,4 @@
-//! Moves the bytes of an object to the blocks of another storage class.
+//! Transitions an object to another storage class by moving its data to new blocks.
 
 use minicbor::{Decode, Encode};
 use om_types::CommittedBlock;

@@ -1,5 +1,4 @@
-//! Moves versions to another storage class according to lifecycle rules, if their blocks can stay
-//! in place.
+//! Applies lifecycle transitions that change a version's storage class without moving its blocks.
 
 use minicbor::{Decode, Encode};
 use tables::{ReadTables, StorageFault, WriteTables};
@@ -12,7 +11,7 @@ use crate::paths;
 use crate::rows::{self, BucketRow, EventKind, KeyRow, Sequence, VersionRow, version_key};
 use crate::tables::VERSIONS;
 
-/// A planned move of a version to another storage class.
+/// A planned storage class transition for one version.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct VersionMove {
     #[n(0)]
@@ -23,10 +22,10 @@ pub struct VersionMove {
     pub place: VersionPlace,
     #[n(3)]
     pub class: String,
-    /// Replication of the storage class.
+    /// Replication config of the target storage class.
     #[n(4)]
     pub replication: Replication,
-    /// Tags that the rules checked. `None` if no rule depends on tags.
+    /// Tags the rules were evaluated against. `None` if no rule filters on tags.
     #[n(5)]
     pub tags: Option<Vec<(String, String)>>,
 }

@@ -1,4 +1,4 @@
-//! Creates an object. Several commands share this step.
+//! Object creation logic shared by several commands.
 
 use tables::{StorageFault, WriteTables};
 use types::{ETag, ObjectId, ObjectKey, Timestamp, VersionId};

@@ -26,7 +26,7 @@ pub struct OpenSession {
     /// `None` if the bytes are not encrypted.
     #[n(2)]
     pub encryption: Option<SessionEncryption>,
-    /// `None` means `STANDARD` with the replication of the bucket.
+    /// `None` means `STANDARD` with the bucket's replication config.
     #[n(3)]
     pub storage: Option<Storage>,
 }
@@ -36,7 +36,7 @@ impl OpenSession {
         let Session { object, bucket, opened } = self.session;
         let key = session_key(object);
         // Each write gets its own id from `ReserveIds`. Replacing a session would leak its blocks.
-        debug_assert!(tables.get(OPEN_KEYS, &key)?.is_none(), "two writes have the id {object}");
+        debug_assert!(tables.get(OPEN_KEYS, &key)?.is_none(), "duplicate session id {object}");
         let row = SessionRow {
             bucket,
             opened,

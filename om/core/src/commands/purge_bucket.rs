@@ -1,4 +1,4 @@
-//! Frees the uploads of a deleted bucket.
+//! Cleans up uploads left behind by a deleted bucket.
 
 use minicbor::{Decode, Encode};
 use tables::WriteTables;
@@ -11,8 +11,8 @@ use crate::rows::{
 };
 use crate::tables::{COMPLETED_BY_TIME, COMPLETED_UPLOADS, DELETED_BUCKETS, PARTS, UPLOADS};
 
-/// Removes up to `limit` rows of uploads whose bucket has been deleted. Returns whether more rows
-/// are left.
+/// Removes up to `limit` upload rows that belong to a deleted bucket. Returns whether more rows are
+/// left.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct PurgeBucket {
     #[n(0)]

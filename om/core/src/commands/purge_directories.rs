@@ -10,12 +10,12 @@ use crate::paths::contents_of;
 use crate::rows::{KeyRow, be64, keys_under};
 use crate::tables::{DELETED_DIRECTORIES, KEYS};
 
-/// Removes up to `limit` rows below deleted directories, and frees the blocks of the files. Each
+/// Removes up to `limit` rows below deleted directories, and frees the files' blocks. Each
 /// subdirectory is in turn marked as deleted. Returns the number of removed rows, which is 0 if no
 /// deleted directory is left.
 ///
 /// This also works if the bucket itself has been deleted. Clients can no longer reach these rows,
-/// so there are no events about them.
+/// so no events are emitted.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct PurgeDirectories {
     #[n(0)]
@@ -60,7 +60,7 @@ impl PurgeDirectories {
     }
 }
 
-/// First rows of a directory.
+/// A batch of rows from the start of a directory.
 #[derive(Default)]
 struct Contents {
     rows: Vec<(Vec<u8>, KeyRow)>,

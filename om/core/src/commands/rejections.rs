@@ -1,5 +1,4 @@
-//! Rejections that several commands share, and their conversion to the rejection type of each
-//! command.
+//! Rejections shared by several commands, with conversions to each command's rejection type.
 
 use om_types::{ConditionFailed, Denied, PathConflict, QuotaExceeded};
 use tables::ReadTables;
@@ -10,11 +9,11 @@ use crate::apply_result::{ApplyError, ApplyResult, Rejection};
 use crate::namespace::{self, Missing};
 use crate::rows::BucketRow;
 
-/// The bucket of a command was deleted. A new bucket with the same name is a different bucket.
+/// The command's target bucket was deleted. A new bucket with the same name is a different bucket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct NoSuchBucket;
 
-/// Returns the bucket that a command refers to.
+/// Looks up a command's target bucket.
 pub(super) fn existing_bucket(
     tables: &dyn ReadTables,
     id: BucketId,
@@ -22,7 +21,7 @@ pub(super) fn existing_bucket(
     namespace::bucket(tables, id)?.ok_or(ApplyError::Rejected(NoSuchBucket))
 }
 
-/// Lets the `?` operator convert shared rejections to the rejection type of a command.
+/// Lets the `?` operator convert shared rejections to a command's rejection type.
 macro_rules! convert_shared {
     ($($shared:ident)*) => {$(
         impl<R: Rejection + From<$shared>> From<$shared> for ApplyError<R> {
@@ -44,8 +43,8 @@ convert_shared!(NoSuchBucket ConditionFailed PathConflict Missing QuotaExceeded)
 impl Rejection for Denied {}
 impl Rejection for IamError {}
 
-/// Implements the rejection types of the commands. Each line lists the shared rejections that a
-/// type contains.
+/// Implements the per-command rejection types. Each line lists the shared rejections that a type
+/// contains.
 macro_rules! rejections {
     ($($name:ident: $($shared:ident)*;)*) => {$(
         impl Rejection for $name {}

@@ -1,4 +1,4 @@
-//! Removes freed blocks that the SCM has taken over.
+//! Removes freed blocks once they have been handed off to the SCM.
 
 use minicbor::{Decode, Encode};
 use tables::WriteTables;

@@ -100,8 +100,8 @@ pub struct RenameOnce {
 /// Reply that is stored under the idempotency token.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct RenamedOnce {
-    /// Digest of the request that got this reply. If a later request uses the same token with other
-    /// parameters, the OM must reject it.
+    /// Digest of the request that produced this reply. If a later request uses the same token with
+    /// different parameters, the OM must reject it.
     #[n(0)]
     #[cbor(with = "minicbor::bytes")]
     pub parameters: [u8; 16],

@@ -25,10 +25,10 @@ impl ReserveIds {
         Ok(Self::first(log))
     }
 
-    /// Returns the first id that belongs to a log entry.
+    /// Returns the first id in the range reserved by a log entry.
     pub(crate) fn first(log: LogIndex) -> ObjectId {
-        // Reaching this index takes decades. After that, objects would get ids that are in use.
-        assert!(log.0 <= u64::MAX / Self::COUNT, "no object ids are left at {log}");
+        // Reaching this index takes decades. After that, object ids would collide.
+        assert!(log.0 <= u64::MAX / Self::COUNT, "object ids exhausted at {log}");
         ObjectId(log.0 * Self::COUNT)
     }
 }

@@ -1,4 +1,4 @@
-//! Revokes one or all access keys of an account.
+//! Revokes one or all of an account's access keys.
 
 use minicbor::{Decode, Encode};
 use tables::WriteTables;
@@ -10,7 +10,7 @@ use crate::namespace;
 use crate::rows::{self, AccessKeyId, RevokedKeyRow, UserId, access_key_of_user};
 use crate::tables::{ACCESS_KEYS, REVOKED_KEYS, USER_ACCESS_KEYS};
 
-/// Revokes access keys. From then on, requests that are signed with them are rejected.
+/// Revokes access keys. Subsequent requests signed with them are rejected.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct RevokeSecret {
     #[n(0)]
@@ -53,8 +53,8 @@ impl RevokeSecret {
     }
 }
 
-/// Deletes an access key of an account and records it as revoked. The key may have been leaked, so
-/// the configuration must not restore it.
+/// Deletes an account's access key and records it as revoked. The key may have been leaked, so the
+/// configuration must not restore it.
 pub(super) fn end(
     tables: &mut dyn WriteTables,
     user: &UserId,

@@ -1,4 +1,4 @@
-//! Sets the public access block of an account. It applies to all buckets of the account.
+//! Sets the account-level public access block, which covers all of the account's buckets.
 
 use bucket_config::PublicAccessBlock;
 use minicbor::{Decode, Encode};

@@ -1,4 +1,4 @@
-//! Changes a configuration document of a bucket.
+//! Updates a bucket configuration document.
 
 use bucket_config::encryption::SseAlgorithm;
 use bucket_config::service::Payer;
@@ -136,8 +136,8 @@ fn note_lifecycle(tables: &mut dyn WriteTables, bucket: &BucketRow) {
     }
 }
 
-/// Updates the index of buckets with an access log. [`LOGS_CHANGED`] tells the gateways to read the
-/// index again.
+/// Updates the index of buckets with access logging enabled. [`LOGS_CHANGED`] tells the gateways to
+/// reload it.
 fn note_logging(
     tables: &mut dyn WriteTables,
     bucket: &BucketRow,

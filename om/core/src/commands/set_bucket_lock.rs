@@ -24,7 +24,7 @@ pub enum SetBucketLockRejected {
     /// Object lock requires versioning.
     #[n(1)]
     NotVersioned,
-    /// Object lock requires versions, which file system buckets do not have.
+    /// Object Lock requires versioning, which file system buckets do not support.
     #[n(20)]
     FileSystem,
 }

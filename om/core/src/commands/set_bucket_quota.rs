@@ -1,4 +1,4 @@
-//! Replaces the quota of a bucket.
+//! Replaces a bucket's quota.
 
 use minicbor::{Decode, Encode};
 use om_types::Quota;
@@ -12,8 +12,8 @@ use crate::quota::volume_row;
 use crate::rows::{self, BucketUsageRow, CountPosition, bucket_key};
 use crate::tables::BUCKET_USAGE;
 
-/// Replaces the quota of a bucket. If the new quota is lower than the usage, writes are rejected
-/// until enough data is deleted.
+/// Replaces a bucket's quota. If the new quota is lower than the usage, writes are rejected until
+/// enough data is deleted.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct SetBucketQuota {
     #[n(0)]

@@ -9,7 +9,8 @@ use super::rejections::existing_bucket;
 use crate::rows::{self, Versioning, bucket_key};
 use crate::tables::BUCKETS;
 
-/// Versioning status that a client can set. S3 does not allow a client to remove versioning.
+/// Versioning status that a client can set. S3 does not allow a client to return a bucket to the
+/// unversioned state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub enum VersioningStatus {
@@ -31,10 +32,10 @@ pub struct SetVersioning {
 pub enum SetVersioningRejected {
     #[n(0)]
     NoSuchBucket,
-    /// Versioning cannot be suspended while the bucket has object lock.
+    /// Versioning cannot be suspended while Object Lock is enabled.
     #[n(1)]
     HasObjectLock,
-    /// File system buckets have no versions.
+    /// File system buckets do not support versioning.
     #[n(20)]
     FileSystem,
 }

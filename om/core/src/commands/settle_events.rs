@@ -1,4 +1,4 @@
-//! Removes events from the queues of their destinations.
+//! Removes events from their destination queues.
 
 use minicbor::{Decode, Encode};
 use tables::WriteTables;
@@ -68,7 +68,7 @@ pub struct ReviveEvents {
     pub destination: String,
     #[n(1)]
     pub max: u32,
-    /// Time of the requeue. The age of these events is measured from this time.
+    /// Requeue time, from which the events' age is measured.
     #[n(2)]
     pub now: Timestamp,
 }

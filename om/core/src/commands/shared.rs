@@ -1,5 +1,5 @@
-//! Steps that several commands share: ending a session, linking a version and reading the source of
-//! a copy.
+//! Steps that several commands share: ending a session, linking a version and reading a copy
+//! source.
 
 use std::collections::BTreeSet;
 
@@ -24,8 +24,8 @@ pub struct KeyCommitted {
     pub etag: ETag,
     #[n(1)]
     pub modified: Timestamp,
-    /// Id of the written version, which is `null` if versioning is suspended. `None` if the bucket
-    /// never had versioning.
+    /// Id of the written version, which is `null` if versioning is suspended. `None` if versioning
+    /// was never enabled.
     #[n(2)]
     pub version: Option<VersionId>,
     #[n(3)]
@@ -48,7 +48,7 @@ impl KeyCommitted {
     }
 }
 
-/// The version that a copy reads.
+/// The source version for a copy.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct CopySource {
     #[n(0)]
@@ -110,7 +110,7 @@ pub(super) fn end_session<T, R: Rejection>(
     Ok(linked?)
 }
 
-/// Removes the row of a session. The caller must link or free its blocks.
+/// Removes a session row. The caller must link or free its blocks.
 pub(super) fn take_session(
     tables: &mut dyn WriteTables,
     session: &Session,
@@ -126,16 +126,16 @@ pub(super) fn take_session(
     Ok(Some(row))
 }
 
-/// Blocks of a session, split into those that the commit uses and the rest.
+/// A session's blocks, partitioned by whether the commit uses them.
 pub(super) struct Sorted {
     pub(super) pieces: Vec<Piece>,
     pub(super) unused: Vec<BlockId>,
-    /// Number of bytes in all pieces.
+    /// Total size of the pieces in bytes.
     pub(super) stored: u64,
 }
 
-/// Splits the blocks of a session into those that the commit uses and the rest. Returns `None` if
-/// the commit names a block twice, or a block that does not belong to the session.
+/// Partitions a session's blocks into used and unused. Returns `None` if the commit lists a block
+/// twice or lists one that does not belong to the session.
 pub(super) fn sort_blocks(session: &SessionRow, named: &[CommittedBlock]) -> Option<Sorted> {
     let mut left: BTreeSet<BlockId> = session.blocks.iter().copied().collect();
     let mut pieces = Vec::with_capacity(named.len());

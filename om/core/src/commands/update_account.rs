@@ -1,4 +1,4 @@
-//! Changes the name, the e-mail address or the administrator rights of an account.
+//! Updates an account's name, e-mail address or administrator status.
 
 use minicbor::{Decode, Encode};
 use tables::{ReadTables, StorageFault, WriteTables};
@@ -10,7 +10,7 @@ use crate::namespace;
 use crate::rows::{self, AccessKeyRow, UserId, email_key};
 use crate::tables::{EMAILS, USERS};
 
-/// Changes properties of an account. `None` keeps the current value.
+/// Updates account properties. `None` keeps the current value.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct UpdateAccount {
     #[n(0)]
@@ -63,8 +63,8 @@ impl UpdateAccount {
     }
 }
 
-/// Replaces the e-mail address of an account. Returns `false` and changes nothing if another
-/// account has the new address.
+/// Replaces an account's e-mail address. Returns `false` and changes nothing if another account
+/// already uses the new address.
 pub(super) fn move_email(
     tables: &mut dyn WriteTables,
     account: &UserId,
@@ -86,7 +86,7 @@ pub(super) fn move_email(
     Ok(true)
 }
 
-/// Returns whether another administrator of the cluster has an active access key.
+/// Returns whether another cluster administrator has an active access key.
 pub(super) fn has_other_administrator(
     tables: &dyn ReadTables,
     but: &UserId,

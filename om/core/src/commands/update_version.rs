@@ -1,4 +1,4 @@
-//! Changes the properties of a version, but not its bytes.
+//! Updates a version's metadata without touching its data.
 
 use minicbor::{Decode, Encode};
 use tables::WriteTables;
@@ -84,7 +84,7 @@ impl From<Missing> for UpdateVersionRejected {
 }
 
 impl UpdateVersion {
-    /// Returns the id of the changed version. `None` if the bucket never had versioning.
+    /// Returns the id of the changed version. `None` if versioning was never enabled.
     pub(super) fn apply(
         self,
         log: LogIndex,

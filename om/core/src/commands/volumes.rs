@@ -33,7 +33,7 @@ pub struct CreateVolume {
 pub struct SetVolume {
     #[n(0)]
     pub volume: VolumeName,
-    /// New owner. The native ACL of the previous owner is removed.
+    /// New owner. The previous owner's native ACL is removed.
     #[n(1)]
     pub owner: Option<UserId>,
     #[n(2)]
@@ -57,12 +57,12 @@ pub enum VolumeRejected {
     NotEmpty,
     #[n(3)]
     NoSuchUser,
-    /// The byte quotas of the buckets would exceed the byte quota of the volume.
+    /// The buckets' combined byte quotas would exceed the volume's.
     #[n(4)]
     QuotaTooSmall,
     #[n(5)]
     NoSuchBucket,
-    /// An account creates its new buckets in this volume.
+    /// The volume is still an account's default volume.
     #[n(6)]
     HasAccounts,
     /// The `s3v` volume cannot be deleted and cannot have an owner.
@@ -121,7 +121,7 @@ impl SetVolume {
     }
 }
 
-/// Replaces the quota of a volume.
+/// Replaces a volume's quota.
 fn put_quota(
     tables: &mut dyn WriteTables,
     volume: &VolumeName,
@@ -161,7 +161,7 @@ impl DeleteVolume {
     }
 }
 
-/// Returns whether an account creates its buckets in the volume.
+/// Returns whether any account uses this as its default volume.
 fn is_home(tables: &dyn ReadTables, volume: &VolumeName) -> Result<bool, StorageFault> {
     let mut found = false;
     tables.scan(USERS, b"", &mut |_, value| {
@@ -171,7 +171,7 @@ fn is_home(tables: &dyn ReadTables, volume: &VolumeName) -> Result<bool, Storage
     Ok(found)
 }
 
-/// Returns whether an account owns a volume other than the one for its new buckets.
+/// Returns whether an account owns a volume other than its default volume.
 pub(super) fn owns_other_volume(
     tables: &dyn ReadTables,
     user: &UserRow,

@@ -1,4 +1,4 @@
-//! Parses IAM calls into queries and changes, without reading any data of the account.
+//! Parses IAM calls into queries and changes, without reading any account data.
 
 use om_policy::{Policy, PolicyKind};
 use types::{IamError, IamErrorCode};
@@ -15,7 +15,7 @@ pub enum Subject {
     /// The account as a whole, for calls that do not refer to a single resource.
     Account,
     Named(Kind, String),
-    /// A managed policy or an identity provider, by its ARN.
+    /// A managed policy or an identity provider, identified by ARN.
     Arn(String),
     /// A resource that the call creates, with its path and name.
     New(Kind, String, String),
@@ -59,13 +59,13 @@ pub struct Call {
     pub work: Work,
 }
 
-/// User that a call refers to if the call contains no user name.
+/// The default user for calls that omit the user name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Own<'a> {
     /// The root user of the account.
     Root,
     User(&'a str),
-    /// A role session is not a user, so its calls must contain a user name.
+    /// A role session is not a user, so its calls must specify a user name.
     Nobody,
 }
 
@@ -285,7 +285,7 @@ impl Reader<'_, '_> {
         })
     }
 
-    /// Parses the calls that manage the policies of users, groups and roles.
+    /// Parses calls that manage user, group and role policies.
     fn of_holders(&mut self, action: &str) -> Result<Option<Call>, IamError> {
         let (kind, general) = match action {
             _ if action.contains("UserPolic") || action.contains("UserPermissionsBoundary") => {
@@ -518,7 +518,7 @@ impl Reader<'_, '_> {
     fn prefix(&self) -> Result<String, IamError> {
         let prefix = self.query.text("PathPrefix").unwrap_or("/");
         if !prefix.starts_with('/') || prefix.len() > 512 {
-            return Err(self.invalid("PathPrefix", "must begin with /, and have at most 512 bytes"));
+            return Err(self.invalid("PathPrefix", "must begin with / and be at most 512 bytes"));
         }
         Ok(prefix.to_owned())
     }
@@ -551,7 +551,7 @@ impl Reader<'_, '_> {
     fn description(&self) -> Result<Option<String>, IamError> {
         let text = self.query.text("Description");
         if text.is_some_and(|text| text.len() > 1000) {
-            return Err(self.invalid("Description", "must have at most 1000 bytes"));
+            return Err(self.invalid("Description", "must be at most 1000 bytes"));
         }
         Ok(text.map(str::to_owned))
     }
@@ -595,7 +595,7 @@ impl Reader<'_, '_> {
         Ok(text.to_owned())
     }
 
-    /// Returns the document of a managed policy. It may be longer than an inline policy. Whitespace
+    /// Returns a managed policy document, which may be longer than an inline policy. Whitespace
     /// does not count towards the limit.
     fn managed_text(&self) -> Result<String, IamError> {
         let text = self.policy("PolicyDocument", PolicyKind::Identity)?;
@@ -650,7 +650,7 @@ impl Reader<'_, '_> {
             resources.push("*".to_owned());
         }
         if resources.iter().any(|arn| arn.len() > 2048) {
-            return Err(self.invalid("ResourceArns", "must have at most 2048 bytes each"));
+            return Err(self.invalid("ResourceArns", "must be at most 2048 bytes each"));
         }
         // The cost of a decision is the length of the policies, multiplied by the length of the
         // values that they are compared with.

@@ -1,4 +1,4 @@
-//! Compares the identities of an account with the desired state in the configuration, and plans the
+//! Compares an account's identities with the desired state in the configuration, and plans the
 //! necessary changes.
 //!
 //! The plan creates or updates everything that is in the configuration. It does not change
@@ -26,7 +26,7 @@ pub struct DesiredUser {
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct DesiredIdentities {
-    /// Managed policies of the account.
+    /// The account's managed policies.
     pub policies: Vec<NamedPolicy>,
     pub groups: Vec<DesiredGroup>,
     pub users: Vec<DesiredUser>,
@@ -48,7 +48,7 @@ pub struct Plan {
     pub pending: Vec<PendingIdentity>,
 }
 
-/// Reason why the changes to an identity cannot be planned.
+/// Error from planning the changes to an identity.
 #[derive(Debug)]
 pub enum PlanError {
     /// The configuration is invalid, so this identity can never be created.

@@ -1,4 +1,4 @@
-//! Finds IAM resources, by their name within an account or by ARN.
+//! Looks up IAM resources by ARN or by name within an account.
 
 use minicbor::Decode;
 use tables::{ReadTables, StorageFault, Table, Visit};
@@ -158,7 +158,7 @@ pub(super) fn policy_arn(
     }))
 }
 
-/// Returns one of the account's own policies, which can be changed.
+/// Returns a customer managed policy. Unlike built-in policies, these can be modified.
 pub(super) fn own_policy(
     tables: &dyn ReadTables,
     account: &UserRow,

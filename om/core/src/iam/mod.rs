@@ -40,7 +40,7 @@ use types::IamError;
 
 use crate::rows::{UserId, UserRow};
 
-/// Checks the tags of a session.
+/// Validates session tags.
 pub fn check_session_tags(tags: &[(String, String)]) -> Result<(), IamError> {
     names::check_tags(tags, 50)
 }

@@ -1,4 +1,4 @@
-//! Rules for names, paths and tags in IAM, and the format of its ARNs.
+//! IAM validation rules for names, paths and tags, and the ARN format.
 
 use types::{IamError, IamErrorCode};
 
@@ -32,7 +32,7 @@ pub(super) fn check_path(path: &str) -> Result<(), IamError> {
     Ok(())
 }
 
-/// Checks the number, lengths and characters of tags, with the same rules as AWS.
+/// Validates tag count, lengths and characters using AWS's rules.
 pub(super) fn check_tags(tags: &[(String, String)], max: usize) -> Result<(), IamError> {
     if tags.len() > max {
         return Err(IamError::new(IamErrorCode::LimitExceeded, format!("at most {max} tags")));

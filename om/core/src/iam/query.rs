@@ -1,4 +1,4 @@
-//! Parameters of a call in AWS's query protocol: names are flat, and lists have the form
+//! Request parameters in AWS's query protocol: names are flat, and lists have the form
 //! `Name.member.N`.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,7 +35,7 @@ impl<'a> Query<'a> {
         let mut lists: BTreeMap<&str, BTreeSet<usize>> = BTreeMap::new();
         for (name, value) in self.0 {
             if name.len() > MAX_NAME {
-                let rule = format!("the name of a parameter must not exceed {MAX_NAME} bytes");
+                let rule = format!("parameter names must not exceed {MAX_NAME} bytes");
                 return Err(IamError::new(IamErrorCode::ValidationError, rule));
             }
             for (at, _) in name.match_indices(MEMBER) {
@@ -56,7 +56,7 @@ impl<'a> Query<'a> {
         gap.map_or(Ok(()), |(list, _)| Err(not_a_list(list)))
     }
 
-    /// Returns the numbers of a list's members.
+    /// Returns the indices of a list's members (the `N` in `<list>.member.N`).
     pub fn members(&self, list: &str) -> impl Iterator<Item = usize> {
         let number = |name: &str| {
             name.strip_prefix(list)?.strip_prefix(MEMBER)?.split('.').next()?.parse::<usize>().ok()
@@ -104,8 +104,8 @@ impl<'a> Query<'a> {
 }
 
 const MEMBER: &str = ".member.";
-/// Maximum length of a parameter's name, twice that of the longest real one. The time for checking
-/// nested lists grows with the square of the length.
+/// Maximum parameter name length, twice the longest real name. Validating nested lists takes time
+/// quadratic in this length.
 const MAX_NAME: usize = 128;
 const MAX_TAGS: usize = 50;
 

@@ -1,4 +1,4 @@
-//! Queries about identities.
+//! Read-only IAM queries.
 
 use std::collections::BTreeMap;
 
@@ -30,12 +30,12 @@ pub struct Page {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PolicyScope {
     All,
-    /// Policies of the account.
+    /// Customer managed policies.
     Local,
     Aws,
 }
 
-/// A query whose names have been checked.
+/// A query with validated names.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum View {
     /// `None` means the root user of the account.

@@ -1,4 +1,4 @@
-//! Invariants of the directories in file system buckets.
+//! Directory invariants for file system buckets.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +17,7 @@ struct Entry {
     longest_below: usize,
 }
 
-/// Checks the row of a file or directory, but not its ancestors. Ignores rows of flat buckets.
+/// Checks a file or directory row, but not its ancestors. Ignores rows in flat buckets.
 pub(super) fn check_entry(
     tables: &dyn ReadTables,
     key: &[u8],
@@ -43,7 +43,7 @@ pub(super) fn check_entry(
         found.push(format!("the directory {name} has a nonzero size or no id"));
     }
     if tables.get(DELETED_DIRECTORIES, &contents_of(bucket, row.head.object))?.is_some() {
-        found.push(format!("the directory {name} exists although it was deleted"));
+        found.push(format!("the directory {name} is both live and marked as deleted"));
     }
     Ok(())
 }
@@ -63,7 +63,7 @@ pub(super) fn violations(
     for table in [VERSIONS, NULL_VERSIONS] {
         each(tables, table, |key, _| {
             if BucketId(be64(table, key, 0)?).is_file_system() {
-                found.push(format!("the table {} has rows of a file system bucket", table.name));
+                found.push(format!("the table {} has rows for a file system bucket", table.name));
             }
             Ok(())
         })?;
@@ -86,7 +86,7 @@ pub(super) fn violations(
             longest_below: row.body.longest_below.map_or(0, usize::from),
         };
         if name.ends_with('/') && directories.insert((bucket, row.head.object.0), entry).is_some() {
-            found.push(format!("the directory {name} has the same id as another one"));
+            found.push(format!("the directory {name} has a duplicate id"));
         }
         entries.push((bucket, be64(KEYS, key, 8)?, name));
         Ok(())

@@ -60,7 +60,7 @@ pub fn check_row(
         BUCKETS => {
             let row: BucketRow = decode(value, table.name)?;
             expect(found, bucket_key(row.id) == key, || {
-                format!("{} is stored under another id", row.id)
+                format!("{} is stored under the wrong id", row.id)
             });
             let is_named = has(BUCKET_NAMES, &name_key(&row.volume, &row.name))?;
             let is_listed =
@@ -90,7 +90,7 @@ pub fn check_row(
                 }
             };
             expect(found, own == sequence, || {
-                format!("a version of {name} is stored under another sequence number")
+                format!("a version of {name} is stored under the wrong sequence number")
             });
         }
         NULL_VERSIONS => {
@@ -123,7 +123,7 @@ pub fn check_row(
             });
             let is_timed = has(COMPLETED_BY_TIME, &completed_time_key(row.completed, key))?;
             expect(found, is_timed, || {
-                "a completed upload is missing from the index by time".to_owned()
+                "a completed upload is missing from the time index".to_owned()
             });
         }
         DELETED => {
@@ -150,7 +150,7 @@ pub fn check_row(
             let name = AccessKeyId(String::from_utf8_lossy(key).into_owned());
             let ends = has(SESSIONS_BY_EXPIRY, &expiry_key(row.expires, &name))?;
             expect(found, ends, || {
-                format!("the temporary credential {name:?} is missing from the index by expiry")
+                format!("the temporary credential {name:?} is missing from the expiry index")
             });
         }
         BUCKET_CONFIGS => {
@@ -158,7 +158,7 @@ pub fn check_row(
             let bucket = BucketId(be64(table, key, 0)?);
             let fits = key.get(8..) == Some(&[kind.number()]);
             expect(found, fits, || {
-                format!("a {kind:?} document of {bucket} is stored under another kind")
+                format!("a {kind:?} document of {bucket} is stored under the wrong kind")
             });
         }
         BLOCK_REFS => {

@@ -1,4 +1,4 @@
-//! Compares the usage of buckets and volumes with a count of all rows.
+//! Verifies recorded bucket and volume usage against a full recount.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ use crate::tables::{BUCKET_USAGE, BUCKETS, VOLUME_USAGE};
 /// keep the check cheap on a running member.
 const MAX_ROWS: usize = 256;
 
-/// Checks the usage row of a bucket, unless the bucket has many rows.
+/// Checks a bucket's usage row, unless the bucket has too many rows to recount.
 pub(super) fn check_bucket(
     tables: &dyn ReadTables,
     key: &[u8],
@@ -48,7 +48,7 @@ pub(super) fn check_bucket(
     Ok(())
 }
 
-/// Checks the usage row of a volume, unless there are many buckets.
+/// Checks a volume's usage row, unless there are too many buckets to sum.
 pub(super) fn check_volume(
     tables: &dyn ReadTables,
     key: &[u8],

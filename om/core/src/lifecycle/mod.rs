@@ -1,5 +1,5 @@
-//! Finds the versions and uploads that expire according to the lifecycle rules of a bucket, and the
-//! versions that must move to another storage class.
+//! Evaluates a bucket's lifecycle rules to find versions and uploads due for expiration, and
+//! versions due for transition.
 //!
 //! A scan reads the current keys, then the noncurrent versions, and then the uploads, in steps of
 //! bounded size. Each step plans its actions from one snapshot. The commands check every action
@@ -67,7 +67,7 @@ impl CompletedScan {
     }
 }
 
-/// Position where a scan continues.
+/// Position at which a scan resumes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cursor {
     scope: ScanScope,
@@ -84,7 +84,7 @@ impl Cursor {
     }
 }
 
-/// Limits of one step.
+/// Per-step work limits.
 #[derive(Debug, Clone, Copy)]
 pub struct Bounds {
     pub rows: usize,
@@ -116,9 +116,9 @@ pub struct DueMove {
     pub sequence: Sequence,
     pub place: VersionPlace,
     pub class: String,
-    /// Tags that the rules checked. `None` if no rule depends on tags.
+    /// Tags the rules were evaluated against. `None` if no rule filters on tags.
     pub tags: Option<Vec<(String, String)>>,
-    /// Current replication of its blocks.
+    /// Current replication config of the version's blocks.
     pub replication: Replication,
     /// Stored size in bytes. If it is 0, there are no blocks to copy.
     pub stored: u64,
@@ -245,8 +245,8 @@ impl BucketScan<'_> {
         }
     }
 
-    /// Returns whether the current version must not expire, because it is locked or is a directory
-    /// with contents. A locked version may still be hidden by a delete marker.
+    /// Returns whether the current version must not expire, because it is locked or is a non-empty
+    /// directory. A locked version may still be hidden by a delete marker.
     fn is_kept(
         &self,
         tables: &dyn ReadTables,
@@ -473,7 +473,7 @@ const MAX_NEWER: u32 = 100;
 /// Ranges of object keys or row keys that the rules apply to.
 #[derive(Debug)]
 struct KeyRanges {
-    /// Prefixes of the keys in each range, sorted.
+    /// Sorted key prefixes, one per range.
     prefixes: Vec<Vec<u8>>,
     at: usize,
 }

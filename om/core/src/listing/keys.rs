@@ -1,4 +1,4 @@
-//! Lists the current keys of a bucket.
+//! Lists a bucket's current objects.
 
 use om_types::ListStart;
 use tables::{ReadTables, StorageFault, Visit};
@@ -20,7 +20,7 @@ pub struct KeyPage {
     /// Keys and common prefixes in byte order.
     pub entries: Vec<ListEntry>,
     pub next: Option<ListStart>,
-    /// Number of seeks in the tables.
+    /// Number of table seeks performed.
     pub seeks: u64,
 }
 
@@ -144,7 +144,7 @@ mod tests {
         page.entries.iter().map(text).collect()
     }
 
-    /// Computes the expected page by searching all keys.
+    /// Computes the expected page by brute force.
     fn expected(
         keys: &[&str],
         prefix: &str,

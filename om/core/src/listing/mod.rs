@@ -1,4 +1,4 @@
-//! Pages of keys, versions and uploads.
+//! Paginated listing of keys, versions and uploads.
 //!
 //! A page is read from one snapshot of the tables in a single forward scan. The scan skips a common
 //! prefix with one seek, however many keys it contains. The cost of a page therefore depends only

@@ -1,4 +1,4 @@
-//! Lists the open uploads of a bucket and the parts of an upload.
+//! Lists a bucket's in-progress uploads and an upload's parts.
 
 use tables::{ReadTables, StorageFault, Visit};
 use types::{BucketId, ObjectKey, PartNumber, UploadId};

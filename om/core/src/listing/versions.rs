@@ -1,4 +1,4 @@
-//! Lists the versions of a bucket.
+//! Lists the object versions in a bucket.
 
 use std::cmp::Ordering;
 
@@ -32,11 +32,11 @@ impl VersionEntry {
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct VersionPage {
-    /// Entries in byte order of their keys. The newest version of a key comes first.
+    /// Entries sorted bytewise by key, then newest version first.
     pub entries: Vec<VersionEntry>,
     /// Whether more entries follow.
     pub more: bool,
-    /// Number of seeks in the tables.
+    /// Number of table seeks performed.
     pub seeks: u64,
 }
 
@@ -126,7 +126,7 @@ fn first_positions(
     Ok(Some(Positions { current: current.max(inside.clone()), older: older.max(inside) }))
 }
 
-/// One of the two tables, with the listing parameters.
+/// One input to the merge: the current or noncurrent table, plus the listing parameters.
 struct Side<'a> {
     tables: &'a dyn ReadTables,
     table: Table,
@@ -158,7 +158,7 @@ impl Side<'_> {
             Ok(Visit::Next)
         };
         *seeks += if self.table == KEYS {
-            // The position contains the id of the bucket.
+            // Strip the bucket id from the position.
             paths::scan(self.tables, self.bucket, &from[8..], &mut visit)?
         } else {
             self.scan_older(from, &mut visit)?

@@ -1,8 +1,8 @@
-//! Translates the keys of objects to row keys of [`KEYS`], for flat and for file system buckets.
+//! Maps object keys to [`KEYS`] row keys, for both flat and file system buckets.
 //!
-//! A flat bucket has the whole key in the row key. A file system bucket is a tree: the row of a
-//! file or directory contains the id of its parent directory, so renaming or deleting a directory
-//! changes only its own row. To find a key, this module looks up each directory in its path.
+//! A flat bucket stores the full object key in the row key. A file system bucket is a tree: each
+//! file or directory row is keyed by its parent's id, so renaming or deleting a directory changes
+//! only its own row. To find a key, this module looks up each directory in its path.
 //!
 //! ```text
 //! flat         bucket id be64 · key
@@ -10,10 +10,10 @@
 //!              bucket id be64 · parent id be64 · name/    a directory
 //! ```
 //!
-//! The id of a directory is the id of its object. The slash after the name of a directory keeps the
-//! rows of one directory in the order of S3's keys: `a.txt` < `a/` < `a0`.
+//! A directory's id is its object id. The trailing slash on directory names keeps sibling rows in
+//! S3 key order: `a.txt` < `a/` < `a0`.
 //!
-//! File system buckets have no versions. The following always holds:
+//! File system buckets are unversioned. Invariants:
 //! - The parent of every row is the root, an existing directory, or a directory in
 //!   [`DELETED_DIRECTORIES`].
 //! - There is never both a file and a directory with the same name.
@@ -60,8 +60,8 @@ fn entry_key(bucket: BucketId, directory: ObjectId, name: &[u8]) -> Vec<u8> {
     key
 }
 
-/// Splits a path after its first directory. `None` if the path is a single name, possibly with a
-/// trailing slash.
+/// Splits a path after its first directory. `None` if the path is a single component, possibly with
+/// a trailing slash.
 fn split_directory(path: &str) -> Option<(&str, &str)> {
     let end = path.find('/')? + 1;
     (end < path.len()).then(|| path.split_at(end))
@@ -81,7 +81,7 @@ fn directory_id(
 /// Deepest existing ancestor directory of a key.
 struct Above<'k> {
     directory: ObjectId,
-    /// Path of the key relative to this directory. If it contains more than one name, parent
+    /// Path of the key relative to this directory. If it contains more than one component, parent
     /// directories are missing.
     rest: &'k str,
 }
@@ -247,8 +247,7 @@ pub(crate) fn place(
             }
         };
         directory = parent.head.object;
-        // `longest_below` is not set in a new directory, so the row of a new directory is always
-        // stored here.
+        // A new directory has no `longest_below`, so its row is always written here.
         if longest_below(&parent) < longest - above {
             parent.body.longest_below = u16::try_from(longest - above).ok();
             rows::put(tables, KEYS, &at, &parent);
@@ -257,7 +256,7 @@ pub(crate) fn place(
     Ok(entry_key(bucket.id, directory, rest.as_bytes()))
 }
 
-/// Returns the row of a directory that is created together with an object in it.
+/// Builds the row for an implicitly created parent directory.
 ///
 /// The directory gets one of the ids that [`ReserveIds`] would return for this log entry. The entry
 /// writes an object and reserves no ids, so these ids are unused.
@@ -317,7 +316,7 @@ pub(crate) fn rewrite(
     Ok(())
 }
 
-/// Removes the row of an object that is being renamed. The contents of a directory stay.
+/// Removes the row of an object that is being renamed. A directory's contents are left in place.
 pub(crate) fn take(
     tables: &mut dyn WriteTables,
     bucket: BucketId,
@@ -348,7 +347,7 @@ pub(crate) fn remove(
     Ok(())
 }
 
-/// Returns whether the object is a directory with files or subdirectories.
+/// Returns whether the object is a non-empty directory.
 pub(crate) fn has_contents(
     tables: &dyn ReadTables,
     bucket: BucketId,

@@ -1,4 +1,4 @@
-//! Reads the objects of a bucket in the order of their keys.
+//! Scans a bucket's objects in key order.
 
 use tables::{ReadTables, StorageFault, Visit};
 use types::{BucketId, ObjectId};
@@ -7,12 +7,12 @@ use super::{ROOT, contents_of, directory_id};
 use crate::rows::{KeyRow, bucket_key, key_prefix, malformed};
 use crate::tables::KEYS;
 
-/// Callback for one object, with its key and the value of its row. [`Visit::SeekTo`] contains the
-/// object key at which the scan continues.
+/// Callback invoked with each object's key and encoded row. [`Visit::SeekTo`] takes the object key
+/// at which to resume.
 pub(crate) type Visitor<'a> = dyn FnMut(&str, &[u8]) -> Result<Visit, StorageFault> + 'a;
 
-/// Visits the current objects of a bucket in the order of their keys, starting at `from`. Returns
-/// the number of seeks in the tables.
+/// Visits a bucket's current objects in key order, starting at `from`. Returns the number of table
+/// seeks.
 ///
 /// In a flat bucket, this is a single scan of the rows. In a file system bucket, each directory
 /// that is read needs two more seeks, and each skipped prefix needs one.
@@ -58,19 +58,19 @@ struct OpenDirectory {
     start: usize,
 }
 
-/// A depth-first walk through the tree of a file system bucket. A directory comes before its
-/// contents, which matches key order.
+/// A depth-first traversal of a file system bucket. A directory comes before its contents, which
+/// matches key order.
 struct TreeWalk<'t> {
     tables: &'t dyn ReadTables,
     bucket: BucketId,
     /// Key of the current object. It begins with the paths of all open directories.
     path: String,
-    /// The root and the open directories below it, each inside the previous one.
+    /// Stack of open directories, starting with the root.
     open: Vec<OpenDirectory>,
     seeks: u64,
 }
 
-/// Reason why the scan of one directory ended.
+/// Reason a directory scan ended.
 enum Leave {
     /// The directory has no more rows.
     Up,

@@ -267,7 +267,7 @@ fn deleting_a_directory_changes_the_same_rows_for_any_number_of_files() {
         assert_eq!(all(&om, bucket), ["dir/", "dir/new"]);
         changed
     };
-    // Two of the rows contain the usage of the bucket and of its volume.
+    // Two of these are the bucket and volume usage rows.
     assert_eq!((cost(4), cost(200)), (4, 4));
 }
 

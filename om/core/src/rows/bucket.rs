@@ -1,4 +1,4 @@
-//! Rows of volumes and buckets.
+//! Volume and bucket rows.
 
 use minicbor::{Decode, Encode};
 use om_types::{BucketLayout, UserId, Versioning};
@@ -46,7 +46,7 @@ pub struct BucketRow {
     pub replication: Replication,
     #[n(8)]
     pub versioning: Versioning,
-    /// Only versioned buckets can have object lock.
+    /// Object Lock configuration. Requires versioning.
     #[n(9)]
     pub object_lock: Option<BucketLock>,
     /// Index of the log entry that last changed access to the bucket: its policy, ACL, object

@@ -1,4 +1,4 @@
-//! Documents that configure a bucket.
+//! Bucket configuration documents.
 
 use bucket_config::{BucketDocument, ConfigKind};
 use minicbor::{Decode, Encode};
@@ -6,7 +6,7 @@ use types::{BucketId, Timestamp};
 
 use super::bucket_key;
 
-/// A configuration document of a bucket.
+/// A bucket configuration document.
 ///
 /// ```text
 /// BUCKET_CONFIGS  bucket id be64 · kind     → BucketConfigRow

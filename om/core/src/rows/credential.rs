@@ -1,4 +1,4 @@
-//! Rows of temporary credentials.
+//! Temporary credential rows.
 
 use std::fmt;
 
@@ -18,8 +18,8 @@ pub enum CredentialHolder {
     /// The root user of the account.
     #[n(0)]
     Root,
-    /// A user of the account. The credential is valid only as long as the name refers to the user
-    /// with this id.
+    /// An IAM user. The credential is valid only as long as the name refers to the user with this
+    /// id.
     #[n(1)]
     User {
         #[n(0)]
@@ -55,7 +55,8 @@ pub struct Delegation {
     pub ends: Timestamp,
 }
 
-/// An identity of an account. It is valid only as long as its name refers to the same user or role.
+/// An identity within an account. It is valid only as long as its name refers to the same user or
+/// role.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Principal {
     #[n(0)]

@@ -1,4 +1,4 @@
-//! Encryption settings of objects, and encrypted keys. No key is stored in plain text.
+//! Object encryption settings and wrapped keys. No key is stored in plaintext.
 
 use std::fmt;
 
@@ -6,10 +6,10 @@ use minicbor::{Decode, Encode};
 use om_types::{KeyCheck, KmsEncryption, KmsKeyId};
 use types::{ObjectId, Salt, Timestamp};
 
-/// A key that is encrypted with another key.
+/// A key wrapped (encrypted) with another key.
 #[derive(Clone, PartialEq, Eq, Encode, Decode)]
 pub struct SealedKey {
-    /// Version of the key that encrypts this one.
+    /// Version of the wrapping key.
     #[n(0)]
     pub version: u32,
     #[n(1)]
@@ -23,7 +23,7 @@ impl fmt::Debug for SealedKey {
     }
 }
 
-/// A data key that is encrypted with a KMS key.
+/// A data key wrapped with a KMS key.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct KmsSealed {
     #[n(0)]
@@ -60,29 +60,27 @@ pub enum Scheme {
     Customer(#[n(0)] KeyCheck),
 }
 
-/// Encryption of an object, or of an upload and all its parts.
+/// Encryption settings for an object, or for an upload and all its parts.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Encryption {
     #[n(0)]
     pub scheme: Scheme,
-    /// Salt of the object's stream for a single-part object. In a multipart upload and its
-    /// completed object, each part has its own salt, and this one is used only for the ETag and the
-    /// key check.
+    /// Stream salt for a single-part object. In a multipart upload and its completed object, each
+    /// part has its own salt, and this one is used only for the ETag and the key check.
     #[n(1)]
     pub salt: Salt,
 }
 
-/// Encryption of the bytes of an open write session. The session stores it, so the commit cannot
-/// change the encryption that was chosen when the session was opened.
+/// Encryption settings for a write session. They are stored when the session is opened, so the
+/// commit cannot change them.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub enum SessionEncryption {
     #[n(0)]
     Object(#[n(0)] Encryption),
-    /// Salt of a part. The other settings are in the row of the upload.
+    /// Per-part salt. The remaining settings are in the upload row.
     #[n(1)]
     Part(#[n(0)] Salt),
-    /// Salt for bytes that are appended to an object. The other settings are in the row of the
-    /// object.
+    /// Salt for appended data. The remaining settings are in the object row.
     #[n(2)]
     Append {
         #[n(0)]

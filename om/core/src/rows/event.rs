@@ -1,4 +1,4 @@
-//! Rows of event notifications.
+//! Event notification rows.
 
 use std::net::IpAddr;
 
@@ -29,7 +29,7 @@ pub struct Origin {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub enum EventKind {
-    /// Test event, which every destination of a new configuration receives.
+    /// Test event sent to each destination in a new configuration.
     #[n(0)]
     Test,
     #[n(1)]
@@ -61,7 +61,7 @@ pub enum EventKind {
 }
 
 impl EventKind {
-    /// Returns the name of the event in notification configurations.
+    /// Returns the event name used in notification configurations.
     pub fn name(self) -> &'static str {
         match self {
             Self::Test => "s3:TestEvent",
@@ -147,7 +147,7 @@ pub(crate) fn event_key(destination: &str, sequence: Sequence) -> Vec<u8> {
     [destination.as_bytes(), b"\0", &sequence.0.to_be_bytes()].concat()
 }
 
-/// Returns the destination and the sequence number in the key of an event row.
+/// Decodes an event row key into its destination and sequence number.
 pub(crate) fn decode_event_key(
     table: tables::Table,
     key: &[u8],

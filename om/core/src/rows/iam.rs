@@ -44,7 +44,7 @@ pub struct IdentityPolicies {
     pub attached: Vec<String>,
 }
 
-/// A user of an account.
+/// An IAM user.
 ///
 /// ```text
 /// IAM_USERS  account \0 name in lower case  → IamUserRow
@@ -116,7 +116,7 @@ pub struct RoleRow {
     pub trust: String,
     #[n(8)]
     pub description: Option<String>,
-    /// Maximum duration of a session, in seconds.
+    /// Maximum session duration in seconds.
     #[n(9)]
     pub max_session: u32,
 }
@@ -173,7 +173,7 @@ impl ManagedPolicyRow {
     }
 }
 
-/// IAM settings of an account as a whole.
+/// Account-wide IAM settings.
 ///
 /// ```text
 /// IAM_ACCOUNTS  account  → AccountRow
@@ -196,8 +196,7 @@ pub struct AccountRow {
 /// ```
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct OidcProviderRow {
-    /// URL of the issuer without its scheme, which is `https` unless the configuration allows
-    /// others.
+    /// Issuer URL without its scheme, which is `https` unless the configuration allows others.
     #[n(0)]
     pub url: String,
     #[n(1)]

@@ -1,4 +1,4 @@
-//! Rows of accounts and their access keys.
+//! Account and access key rows.
 
 use std::fmt;
 
@@ -31,10 +31,10 @@ pub struct UserRow {
     /// numbers.
     #[n(5)]
     pub number: Option<AccountNumber>,
-    /// Whether a cluster administrator has set policies for the account. `None` means no.
+    /// Whether a cluster administrator has set policies for the account. Defaults to `false`.
     #[n(6)]
     pub is_governed: Option<bool>,
-    /// Public access block for all buckets of the account. Each bucket can also have its own.
+    /// Account-level public access block. Each bucket can also have its own.
     #[n(7)]
     pub block: Option<PublicAccessBlock>,
     /// Volume that contains the account's buckets. It is set when the account is created and never
@@ -82,7 +82,7 @@ pub struct AccessKeyRow {
     /// account itself.
     #[n(5)]
     pub holder: Option<String>,
-    /// Whether the key is disabled. `None` means no.
+    /// Whether the key is disabled. Defaults to `false`.
     #[n(6)]
     pub is_inactive: Option<bool>,
 }
@@ -97,8 +97,8 @@ impl AccessKeyRow {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub enum AccessKeySource {
-    /// The configuration of the cluster. If a later configuration contains another access key for
-    /// the user, that key replaces this one.
+    /// The cluster configuration. If a later configuration contains another access key for the
+    /// user, that key replaces this one.
     #[n(0)]
     Configuration,
 }

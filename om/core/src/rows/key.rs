@@ -1,4 +1,4 @@
-//! Rows of objects.
+//! Object rows.
 
 use minicbor::{Decode, Decoder, Encode};
 use om_types::{ObjectAttributes, ObjectChecksum, UserId, Versioning};
@@ -11,8 +11,8 @@ use types::{
 use super::{Encryption, NativeAcl, malformed};
 use crate::tables::KEYS;
 
-/// Position of a version in the history of its key. It consists of the index of the log entry and,
-/// if the entry writes several versions, the position among them.
+/// Position of a version in its key's history: the log index, plus an ordinal that distinguishes
+/// versions written by the same entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 #[cbor(transparent)]
 pub struct Sequence(pub u64);
@@ -31,7 +31,7 @@ impl Sequence {
         assert!(ordinal < Self::PER_ENTRY, "an entry writes at most 1,024 versions");
         // Reaching this index would take 2^54 log entries. After that, sequence numbers would wrap
         // around, and new versions would be listed as the oldest.
-        assert!(log.0 <= u64::MAX / Self::PER_ENTRY, "no sequence numbers are left at {log}");
+        assert!(log.0 <= u64::MAX / Self::PER_ENTRY, "sequence numbers exhausted at {log}");
         Self(log.0 * Self::PER_ENTRY + ordinal)
     }
 
@@ -41,7 +41,7 @@ impl Sequence {
     }
 }
 
-/// Consecutive bytes of an object: `length` bytes of a block, starting at `offset`. Each piece is
+/// A contiguous extent of an object: `length` bytes of a block, starting at `offset`. Each piece is
 /// one reference to its block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 pub struct Piece {
@@ -79,21 +79,21 @@ pub struct ObjectProperties {
     pub checksum: Option<ObjectChecksum>,
     /// `None` means `STANDARD`.
     pub storage_class: Option<String>,
-    /// Replication of the object's blocks. `None` means the replication of the bucket.
+    /// Replication config for the object's blocks. `None` uses the bucket's.
     pub replication: Option<Replication>,
     pub encryption: Option<Encryption>,
     pub lock: Option<ObjectLock>,
     pub acl: Option<Acl>,
 }
 
-/// Properties that listings show and conditions check.
+/// Metadata needed for listings and precondition checks.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct KeyHead {
     #[n(0)]
     pub object: ObjectId,
     #[n(1)]
     pub sequence: Sequence,
-    /// Version id in S3. It is `null` if versioning was not enabled when the object was written.
+    /// S3 version id. It is `null` if versioning was not enabled when the object was written.
     #[n(2)]
     pub version: VersionId,
     #[n(3)]
@@ -117,26 +117,25 @@ pub struct KeyHead {
 }
 
 impl KeyHead {
-    /// Returns the version id for responses, including `null`. `None` if the bucket never had
-    /// versioning.
+    /// Returns the version id for responses, including `null`. `None` if versioning was never
+    /// enabled.
     pub fn shown_version(&self, versioning: Versioning) -> Option<VersionId> {
         (versioning != Versioning::Unversioned).then_some(self.version)
     }
 
-    /// Returns the version id for events and for the source of a copy. S3 omits the `null` version
-    /// there.
+    /// Returns the version id for events and copy sources. S3 omits the `null` version there.
     pub fn unique_version(&self) -> Option<VersionId> {
         (!self.version.is_null()).then_some(self.version)
     }
 }
 
-/// Properties that only readers of the object need.
+/// Metadata needed only to read the object.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct KeyBody {
     #[n(0)]
     pub attributes: ObjectAttributes,
-    /// Pieces in the order of the object's bytes. The sum of their lengths is the size of the
-    /// object, or the stored size if the object is encrypted.
+    /// Pieces in offset order. Their lengths add up to the object size, or to the stored size if
+    /// the object is encrypted.
     #[n(1)]
     pub pieces: Vec<Piece>,
     /// Empty for a single-part object.
@@ -148,10 +147,10 @@ pub struct KeyBody {
     /// `None` means that the owner has full control and nobody else has access.
     #[n(4)]
     pub acl: Option<Acl>,
-    /// Replication of the object's blocks. `None` means the replication of the bucket.
+    /// Replication config for the object's blocks. `None` uses the bucket's.
     #[n(5)]
     pub replication: Option<Replication>,
-    /// Native ACL of Ozone. `None` means an ACL without entries.
+    /// Ozone native ACL. `None` is equivalent to an empty ACL.
     #[n(6)]
     pub native_acl: Option<NativeAcl>,
     /// Length in bytes of the longest path that has ever existed below this directory. A rename
@@ -184,7 +183,7 @@ impl KeyRow {
         Self::decode_head_at(&mut decoder).map_err(|error| malformed(KEYS, &error.to_string()))
     }
 
-    /// Decodes the id of the object and skips everything else.
+    /// Decodes the object id and skips everything else.
     pub(crate) fn decode_object(value: &[u8]) -> Result<ObjectId, StorageFault> {
         let decode = |decoder: &mut Decoder<'_>| {
             decoder.array()?;

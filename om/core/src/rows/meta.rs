@@ -1,4 +1,4 @@
-//! Single values in the `META` table.
+//! Singleton values in the `META` table.
 
 use std::fmt;
 
@@ -6,7 +6,7 @@ use minicbor::{Decode, Encode};
 use types::{SteadyTime, Timestamp};
 
 pub(crate) const SEAL_CHECK: &[u8] = b"seal check";
-/// Index of the log entry that last changed the access logging of a bucket.
+/// Index of the log entry that last changed any bucket's logging configuration.
 pub(crate) const LOGS_CHANGED: &[u8] = b"access logs changed";
 /// Time most recently recorded by the leader.
 pub(crate) const RECORDED_TIME: &[u8] = b"recorded time";
@@ -16,7 +16,8 @@ pub(crate) const LOCK_CLOCK: &[u8] = b"lock clock";
 /// Exists if the usage of every bucket is known. It is set once the buckets that were created by
 /// earlier releases have been counted ([`CountUsage`](crate::CountUsage)).
 pub(crate) const USAGE_COUNTED: &[u8] = b"usage counted";
-/// Id of the first bucket that has not been counted yet. Exists only during the first count.
+/// Id of the first bucket that has not been counted yet. Exists only during the initial usage
+/// backfill.
 pub(crate) const NEXT_UNCOUNTED: &[u8] = b"next uncounted bucket";
 
 /// A time that a leader considered correct, and the reading of its monotonic clock at that moment.

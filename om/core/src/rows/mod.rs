@@ -123,7 +123,7 @@ pub(crate) fn malformed(table: Table, what: &str) -> StorageFault {
     StorageFault(format!("table {}: {what}", table.name))
 }
 
-/// Decodes the eight bytes at `at` as a number.
+/// Decodes the eight bytes at `at` as a big-endian integer.
 pub(crate) fn be64(table: Table, key: &[u8], at: usize) -> Result<u64, StorageFault> {
     key.get(at..at + 8)
         .and_then(|bytes| bytes.try_into().ok())

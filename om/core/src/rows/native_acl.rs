@@ -1,4 +1,4 @@
-//! Native ACLs of Ozone for volumes, buckets, prefixes and keys.
+//! Ozone's native ACLs for volumes, buckets, prefixes and keys.
 
 use minicbor::{Decode, Encode};
 use types::{BucketId, VolumeName};
@@ -62,10 +62,10 @@ pub enum NativeGrantee {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub enum NativeScope {
-    /// Applies only to the resource that has the ACL.
+    /// Applies only to the resource the ACL is set on.
     #[n(0)]
     Access,
-    /// Applies to the resource that has the ACL, and is copied to new resources below it.
+    /// Applies to the resource the ACL is set on, and is inherited by new resources below it.
     #[n(1)]
     Default,
 }
@@ -86,7 +86,7 @@ pub struct NativeEntry {
 /// VOLUME_ACLS  volume                     → NativeAcl
 /// PREFIXES     bucket id be64 · prefix    → NativeAcl, the bucket's own under the empty prefix
 /// ```
-/// The ACL of a key is in the row of the key.
+/// A key's ACL is stored inline in its row.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
 pub struct NativeAcl {
     #[n(0)]

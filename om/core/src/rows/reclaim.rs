@@ -1,4 +1,4 @@
-//! Rows of unreferenced blocks.
+//! Rows that queue unreferenced blocks for reclamation.
 
 use minicbor::{Decode, Encode};
 use tables::StorageFault;

@@ -1,11 +1,11 @@
-//! Rows of open write sessions.
+//! Write session rows.
 
 use minicbor::{Decode, Encode};
 use types::{BlockId, BucketId, ObjectId, Replication, Timestamp};
 
 use super::SessionEncryption;
 
-/// An open write.
+/// An open write session.
 ///
 /// ```text
 /// OPEN_KEYS  object id be64   → SessionRow
@@ -24,13 +24,13 @@ pub struct SessionRow {
     /// `None` if the bytes are not encrypted.
     #[n(3)]
     pub encryption: Option<SessionEncryption>,
-    /// `None` means `STANDARD` with the replication of the bucket.
+    /// `None` means `STANDARD` with the bucket's replication config.
     #[n(4)]
     pub storage: Option<Storage>,
 }
 
-/// Storage class and its replication. They are chosen when the write is opened, so the blocks
-/// always match the class of the object.
+/// Storage class and its replication config. They are chosen when the write is opened, so the
+/// blocks always match the object's class.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Storage {
     #[n(0)]

@@ -36,13 +36,13 @@ pub struct UploadRow {
     pub checksum: Option<(ChecksumAlgorithm, ChecksumType)>,
     #[n(6)]
     pub lock: Option<ObjectLock>,
-    /// Encryption of all parts. `None` if they are not encrypted.
+    /// Encryption settings shared by all parts. `None` if unencrypted.
     #[n(7)]
     pub encryption: Option<Encryption>,
     /// ACL of the completed object.
     #[n(8)]
     pub acl: Option<Acl>,
-    /// Replication of the parts' blocks. `None` means the replication of the bucket.
+    /// Replication config for the parts' blocks. `None` uses the bucket's.
     #[n(9)]
     pub replication: Option<Replication>,
 }
@@ -87,7 +87,7 @@ pub struct PartRow {
     pub range_of: Option<Box<RangeSource>>,
 }
 
-/// Result of a completed upload. A client that sends the same completion again gets the same reply.
+/// Result of a completed upload. A client that retries the completion gets the same reply.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct CompletedRow {
     #[n(0)]

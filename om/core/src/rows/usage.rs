@@ -1,4 +1,4 @@
-//! Rows with the quotas and the usage of buckets and volumes.
+//! Quota and usage rows for buckets and volumes.
 
 use minicbor::{Decode, Encode};
 use om_types::{Quota, Usage};
@@ -15,14 +15,14 @@ use types::VolumeName;
 /// been counted yet.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct BucketUsageRow {
-    /// Volume of the bucket. It is stored here so that writes do not have to read the bucket's row.
+    /// The bucket's volume, duplicated here so that writes need not read the bucket row.
     #[n(0)]
     pub volume: VolumeName,
     #[n(1)]
     pub usage: Usage,
     #[n(2)]
     pub quota: Quota,
-    /// Progress of the first count. `None` if `usage` includes all rows of the bucket.
+    /// Progress of the initial backfill. `None` once `usage` covers all of the bucket's rows.
     #[n(3)]
     pub counting: Option<CountPosition>,
 }
@@ -33,15 +33,15 @@ impl BucketUsageRow {
         Self { volume, usage: Usage::default(), quota: Quota::default(), counting }
     }
 
-    /// Returns whether `usage` includes a row of the bucket. During the first count, it includes
-    /// only the rows before the current position.
+    /// Returns whether the given row is counted in `usage`. During the initial backfill, only rows
+    /// before the cursor are.
     pub(crate) fn includes(&self, table: Table, key: &[u8]) -> bool {
         let next = self.counting.as_ref();
         next.is_none_or(|next| (table.id, key) < (next.table, next.key.as_slice()))
     }
 }
 
-/// Position in a scan over the rows of a bucket. All rows before it have been counted.
+/// Cursor for a bucket's usage backfill. All rows before it have been counted.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub struct CountPosition {
     #[n(0)]
@@ -63,7 +63,7 @@ pub struct VolumeUsageRow {
     pub usage: Usage,
     #[n(1)]
     pub quota: Quota,
-    /// Sum of the byte quotas of the buckets. It must not exceed the byte quota of the volume.
+    /// Sum of the buckets' byte quotas. Must not exceed the volume's byte quota.
     #[n(2)]
     pub granted: u64,
 }

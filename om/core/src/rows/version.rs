@@ -1,4 +1,4 @@
-//! Rows of noncurrent versions and delete markers.
+//! Noncurrent version and delete marker rows.
 
 use minicbor::{Decode, Decoder, Encode};
 use tables::StorageFault;
@@ -42,7 +42,7 @@ pub struct DeleteMarker {
     pub noncurrent: Option<Timestamp>,
 }
 
-/// Properties of a version that listings show.
+/// Version metadata shown in listings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum VersionHead {
     Object(KeyHead),

@@ -1,4 +1,4 @@
-//! Commands and rows of volumes, quotas and usage.
+//! Volume, quota and usage commands and rows.
 
 use om_types::{QuotaExceeded, QuotaScope, QuotaUnit};
 

@@ -123,7 +123,8 @@ fn red() -> VolumeName {
     VolumeName::parse("red").expect("legal")
 }
 
-/// Returns a command with the snapshot of an object, and one with the snapshot of a missing object.
+/// Returns a command with a snapshot of an existing object, and one with a snapshot of a missing
+/// object.
 fn authorized() -> [Command; 2] {
     let object = AuthorizedSnapshot::Object {
         sequence: Sequence(7),

@@ -1,4 +1,4 @@
-//! Values that the fixtures contain.
+//! Sample values used in the fixtures.
 
 use bucket_config::tagging::Tag;
 use bucket_config::{BucketDocument, BucketPolicy, BucketTags};

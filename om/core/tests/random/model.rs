@@ -98,10 +98,10 @@ pub(crate) struct Model {
     /// Uploads of deleted buckets that have not been freed yet.
     ending: BTreeMap<UploadAt, BTreeMap<u16, Part>>,
     sessions: BTreeMap<ObjectId, (BucketId, Vec<u64>)>,
-    /// All sessions and uploads in the order of their creation, including ended ones.
+    /// All sessions and uploads in creation order, including ended ones.
     all_sessions: Vec<Session>,
     all_uploads: Vec<UploadAt>,
-    /// Encryption of all sessions.
+    /// Encryption mode of each session.
     seals: BTreeMap<ObjectId, Seal>,
     sealed_uploads: BTreeSet<UploadAt>,
     handed_out: u64,
@@ -194,7 +194,7 @@ impl Model {
         ObjectId(self.objects)
     }
 
-    /// Returns the id of a bucket. If the bucket does not exist, returns an id that no bucket has.
+    /// Returns a bucket's id, or an unused id if the bucket does not exist.
     fn bucket(&self, slot: usize) -> BucketId {
         self.buckets.get(BUCKETS[slot]).copied().unwrap_or(BucketId(u64::MAX))
     }

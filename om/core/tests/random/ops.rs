@@ -1,4 +1,4 @@
-//! Random operations. They use only a few names, so that they often affect the same objects.
+//! Random operations, drawn from a small set of names so that they often collide.
 
 use om_core::WriteCondition;
 use proptest::prelude::*;
@@ -103,7 +103,7 @@ pub(crate) enum Op {
     Reclaim,
 }
 
-/// Encryption of a session's bytes: none, as a whole object, or as a part of an upload.
+/// A session's encryption mode: none, whole object or upload part.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Seal {
     Nothing,

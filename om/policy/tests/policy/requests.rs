@@ -1,4 +1,4 @@
-//! Parses the cells of the tables, and builds the requests that the tests evaluate.
+//! Parses test table cells into the requests to evaluate.
 
 use om_policy::{
     Account, Action, Caller, Context, ContextValue, KeyName, Locality, Permission, Policy,
@@ -59,7 +59,7 @@ pub(crate) fn caller(word: &str) -> Caller {
     }
 }
 
-/// Values of the condition keys in a row.
+/// Condition key values for one test row.
 pub(crate) struct RowValues<'a> {
     named: Vec<(KeyName, Vec<ContextValue<'a>>, bool)>,
     tags: Vec<(KeyName, Vec<(String, String)>)>,

@@ -1,4 +1,4 @@
-//! Parser for the tables.
+//! Parser for the test case tables.
 
 use om_policy::PolicyKind;
 

@@ -1,4 +1,4 @@
-//! Records that datanodes have freed the space of deleted blocks.
+//! Records that datanodes have reclaimed deleted blocks.
 
 use minicbor::{Decode, Encode};
 use tables::{StorageFault, WriteTables};

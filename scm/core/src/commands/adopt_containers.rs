@@ -1,4 +1,4 @@
-//! Re-creates container rows that were lost when the tail of the log was lost.
+//! Re-creates container rows that were lost with the tail of the log.
 
 use minicbor::{Decode, Encode};
 use tables::{StorageFault, WriteTables};

@@ -1,4 +1,4 @@
-//! Closes a pipeline: it gets no new containers, and its existing containers are closed.
+//! Closes a pipeline and its containers. No new containers are placed on it.
 
 use minicbor::{Decode, Encode};
 use tables::{StorageFault, WriteTables};

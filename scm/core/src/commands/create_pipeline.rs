@@ -9,8 +9,8 @@ use types::{DatanodeId, PipelineId, Replication};
 use super::Change;
 use crate::rows::{Counters, DatanodeRow, Member, PipelinePhase, PipelineRow, get, insert};
 
-/// Creates the row of a pipeline. The leader then tells each of the pipeline's datanodes to start
-/// its Raft member. The first one bootstraps the group.
+/// Creates the pipeline's row. The leader then tells each of the pipeline's datanodes to start its
+/// Raft member. The first datanode bootstraps the group.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct CreatePipeline {
     #[n(0)]

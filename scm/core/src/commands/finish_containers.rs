@@ -1,4 +1,4 @@
-//! Records that containers are closed, and how much data a complete replica of each one contains.
+//! Marks containers as closed and records how much data a complete replica contains.
 
 use minicbor::{Decode, Encode};
 use tables::{StorageFault, WriteTables};
@@ -28,7 +28,7 @@ pub struct FinishedContainer {
 }
 
 impl Change for FinishContainers {
-    /// Number of containers that were not closed before.
+    /// Number of newly closed containers.
     type Outcome = u32;
 
     fn apply(self, tables: &mut dyn WriteTables) -> Result<u32, StorageFault> {

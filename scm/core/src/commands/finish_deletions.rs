@@ -1,4 +1,4 @@
-//! Removes deletions that all datanodes have carried out.
+//! Removes deletions that all datanodes have completed.
 
 use minicbor::{Decode, Encode};
 use tables::{StorageFault, WriteTables};

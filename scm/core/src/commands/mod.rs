@@ -2,7 +2,7 @@
 //!
 //! The leader reads the clock, generates secrets and chooses datanodes before it proposes a
 //! command. `apply` uses only the command and the rows, so a replay years later produces the same
-//! bytes. If the rows have changed since the leader planned a command, the command does the part
+//! bytes. If the rows have changed since the leader planned a command, the command applies the part
 //! that is still valid and skips the rest. The next plan covers what remains.
 
 mod acknowledge_deletions;
@@ -49,8 +49,8 @@ pub use skip_ids::SkipIds;
 
 /// A change to the rows, and its outcome.
 pub trait Change: Into<Command> {
-    /// Result for the proposer. It is a `Result` if the command can be rejected. All replicas reach
-    /// the same decision.
+    /// Value returned to the proposer. It is a `Result` if the command can be rejected. All
+    /// replicas reach the same decision.
     type Outcome: Encode<()> + for<'b> Decode<'b, ()>;
 
     /// Applies the command. It fails only if this replica's storage fails.
@@ -59,7 +59,7 @@ pub trait Change: Into<Command> {
 
 macro_rules! commands {
     ($($number:literal $name:ident)*) => {
-        /// A log entry. Numbers are never reused.
+        /// A log entry. Variant numbers are never reused.
         #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
         pub enum Command {
             $(#[n($number)] $name(#[n(0)] $name),)*

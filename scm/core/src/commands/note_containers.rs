@@ -1,4 +1,4 @@
-//! Stores the sizes of containers, so that the next leader knows them, too.
+//! Persists container sizes so that they survive a leader change.
 
 use minicbor::{Decode, Encode};
 use tables::{StorageFault, WriteTables};

@@ -65,9 +65,8 @@ impl RegisterDatanode {
             }
             _ => counters.next_registration(),
         };
-        // Registration numbers come from a counter that only grows. If several datanodes have
-        // registered with the same endpoint, the one with the highest number currently owns the
-        // endpoint.
+        // Registration numbers increase monotonically. If several datanodes have registered with
+        // the same endpoint, the one with the highest number currently owns the endpoint.
         assert!(
             known.as_ref().is_none_or(|(_, row)| row.registration <= registration),
             "the registration number decreased to {registration}"

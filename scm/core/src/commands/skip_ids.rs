@@ -22,7 +22,7 @@ pub struct SkipIds {
 
 impl SkipIds {
     /// Minimum number of ids to skip. The lost entries cannot have assigned this many ids of one
-    /// kind, and there are enough ids for more than a billion changes of leader.
+    /// kind, and there are enough ids for more than a billion leader changes.
     pub const MIN: u64 = 1 << 30;
 
     /// Chooses how many ids to skip: at least [`Self::MIN`], and less than twice as many. The

@@ -1,4 +1,4 @@
-//! A small cluster for tests of commands.
+//! A small cluster fixture for command tests.
 
 use tables::MemoryTables;
 use types::{ClusterId, ContainerId, DatanodeId, Endpoint, PipelineId, Replication, Timestamp};

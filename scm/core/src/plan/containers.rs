@@ -19,7 +19,7 @@ pub struct ContainerPolicy {
     pub close_full_after: Millis,
     /// Size in bytes at which a container is closed immediately.
     pub overfull_at: u64,
-    /// Number of bytes by which a container must grow before its size is stored again.
+    /// Minimum growth, in bytes, before a container's size is persisted again.
     pub note_every: u64,
     /// How long the leader waits for a dead member. After that, it assumes that only the other
     /// members have replicas.
@@ -166,8 +166,8 @@ fn plan_quasi_closed(
     if !row.members.iter().all(has_reported) || is_still_open {
         return;
     }
-    // Take the values of the replica with the most commits. If it lacks blocks, they are fetched
-    // from the other replicas later.
+    // Treat the replica with the most commits as authoritative. If it lacks blocks, they are
+    // fetched from the other replicas later.
     let closed = replicas.iter().filter(|(node, replica)| {
         replica.phase == ReplicaPhase::QuasiClosed && !nodes.is_dead(*node)
     });

@@ -10,11 +10,11 @@ use crate::rows::{ContainerPhase, ContainerRow, DeletionRow, ScanControl, for_ea
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DeletionPolicy {
-    /// Maximum number of rows to read in one pass. The next pass continues after them.
+    /// Maximum number of rows to read per pass. The next pass resumes where this one stopped.
     pub rows_per_pass: usize,
-    /// Maximum number of deletions that one datanode works on at the same time.
+    /// Maximum number of in-flight deletions per datanode.
     pub per_datanode: usize,
-    /// Time after which an unacknowledged command is repeated.
+    /// Time after which an unacknowledged command is resent.
     pub repeat_after: Millis,
 }
 
@@ -75,7 +75,7 @@ pub struct DeletionPlan {
     pub finished: Vec<u64>,
     /// Number of new commands in this pass.
     pub ordered: usize,
-    /// Whether there are more rows after the ones that were read.
+    /// Whether unread rows remain.
     pub has_more: bool,
 }
 

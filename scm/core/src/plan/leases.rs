@@ -13,11 +13,11 @@ use crate::rows::{
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LeasePolicy {
-    /// Number of containers that a pipeline fills at the same time, which spreads the writers.
+    /// Number of open containers per pipeline. Keeping several open spreads the write load.
     pub open_per_pipeline: u32,
-    /// Size in bytes at which a container gets no more blocks.
+    /// Size in bytes at which block allocation from a container stops.
     pub full_at: u64,
-    /// Free space that a datanode needs to take new blocks; see [`Space::has_room`].
+    /// Minimum free space for a datanode to accept new blocks; see [`Space::has_room`].
     pub min_free: u64,
     /// Maximum number of containers that one lease is spread over.
     pub spread: u32,
@@ -28,8 +28,8 @@ pub struct LeasePolicy {
 pub enum Strength {
     /// All members are healthy and serve the pipeline.
     Full,
-    /// Only a majority of the members is available. Writes succeed, but have fewer copies than they
-    /// should until the other members are back.
+    /// Only a majority of the members is available. Writes succeed, but are under-replicated until
+    /// the other members return.
     Majority,
 }
 
@@ -49,7 +49,7 @@ pub fn writable(id: PipelineId, row: &PipelineRow, nodes: &Nodes) -> Option<Stre
 pub struct LeaseRequest {
     pub replication: Replication,
     pub count: u32,
-    /// Pipelines to which a write has just failed. They are used only if there are no others.
+    /// Pipelines on which a write has just failed. Used only as a last resort.
     pub exclude: BTreeSet<PipelineId>,
     /// Round-robin counter. It selects the first pipeline, so that leases rotate over all
     /// pipelines.

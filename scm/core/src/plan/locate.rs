@@ -11,7 +11,7 @@ const TURN: Millis = Millis(60_000);
 
 /// Returns the datanodes to read a container from, best first. Damaged replicas come last, but they
 /// are included: a datanode sends only chunks that match their checksums, so a replica with some
-/// bad chunks can still provide all others.
+/// bad chunks can still serve the rest.
 ///
 /// Before any replica has been reported, the result contains the members of the pipeline that
 /// writes the container. A new leader can then answer readers immediately.

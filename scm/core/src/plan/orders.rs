@@ -19,7 +19,7 @@ pub enum NodeOrder {
     CloseContainer { container: ContainerId, pipeline: Option<PipelineId> },
 }
 
-/// Returns the commands that concern pipelines, and those that close containers.
+/// Returns the pipeline commands and container close commands for a datanode.
 pub fn plan_orders(
     tables: &dyn ReadTables,
     view: &ClusterView,

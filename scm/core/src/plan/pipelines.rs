@@ -17,8 +17,8 @@ use crate::rows::{ContainerRow, PipelinePhase, PipelineRow, all, get, unfinished
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PipelinePolicy {
-    /// Replication types for which pipelines are maintained: the cluster's default, and the types
-    /// of storage classes that are replicated differently.
+    /// Replication types to maintain pipelines for: the cluster default, plus any that storage
+    /// classes use.
     pub replications: BTreeSet<Replication>,
     /// Number of three-member pipelines that each datanode should belong to.
     pub per_datanode: u32,

@@ -21,14 +21,14 @@ use crate::rows::{ContainerPhase, ContainerRow, Counters, ScanControl, for_each_
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RepairPolicy {
-    /// Maximum number of copies that a datanode receives at the same time.
+    /// Maximum number of concurrent inbound copies per datanode.
     pub copies_per_datanode: usize,
     /// Maximum number of repairs to start in one pass.
     pub per_pass: usize,
     /// Time after which a repair that has had no effect is planned again. If a replica was being
     /// repaired in place, the next plan is to create a copy on another datanode instead.
     pub give_up_after: Millis,
-    /// Free space that a target datanode must have left after it has received a copy.
+    /// Minimum free space that must remain on the target datanode after a copy.
     pub min_free: u64,
 }
 
@@ -61,8 +61,7 @@ impl PendingRepairs {
         self.ordered.insert((container, datanode), (repair, now));
     }
 
-    /// Returns the repairs that this datanode has been told to carry out, but whose effect it has
-    /// not reported yet.
+    /// Returns this datanode's outstanding repairs: requested, but not yet reflected in a report.
     pub fn on(&self, datanode: DatanodeId) -> impl Iterator<Item = (ContainerId, Repair)> {
         self.ordered
             .iter()
@@ -136,7 +135,7 @@ impl ReplicationSummary {
 pub struct RepairPlan {
     pub begun: Vec<(ContainerId, DatanodeId, Repair)>,
     pub summary: ReplicationSummary,
-    /// Containers that datanodes hold, but whose rows were in a lost tail of the log.
+    /// Containers that datanodes still hold, but whose rows were lost with the tail of the log.
     pub lost: Vec<LostContainer>,
 }
 

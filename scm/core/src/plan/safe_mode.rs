@@ -19,7 +19,7 @@ pub struct SafeModePolicy {
     pub datanodes: u32,
 }
 
-/// A condition for writes that is not met yet.
+/// An unmet precondition for leaving safe mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SafeModeCondition {
     Datanodes { reported: usize, wanted: usize },

@@ -64,8 +64,8 @@ pub struct Rotation {
 }
 
 impl KeyAges {
-    /// Starts to measure the age of each new key, and forgets removed keys. `uptime` is the
-    /// leader's monotonic clock.
+    /// Starts tracking the age of each new key, and forgets removed keys. `uptime` is the leader's
+    /// monotonic clock.
     pub fn update(&mut self, keys: &Keys, uptime: Millis) {
         self.now = uptime;
         self.known_since.retain(|id, _| keys.iter().any(|(known, _)| known == id));

@@ -16,8 +16,8 @@ pub struct ClusterRow {
     pub id: ClusterId,
     #[n(1)]
     pub created: Timestamp,
-    /// Authority that signs the certificates of this cluster's processes. `None` in a cluster that
-    /// is a single process and needs no certificates.
+    /// Authority that signs the certificates of this cluster's processes. `None` in a
+    /// single-process cluster, which needs no certificates.
     #[n(2)]
     pub authority: Option<Authority>,
 }

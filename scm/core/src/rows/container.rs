@@ -41,7 +41,7 @@ pub struct ContainerRow {
     /// Datanodes of that pipeline. Readers are sent to them before any replica has been reported.
     #[n(3)]
     pub members: Vec<DatanodeId>,
-    /// First local id that has not been leased yet. It only grows.
+    /// Next local id to lease. Increases monotonically.
     #[n(4)]
     pub next_local: u64,
     /// Whether a replica has ever been reported. If not, nothing has ever been written.
@@ -73,8 +73,8 @@ impl ContainerPhase {
 }
 
 impl ContainerRow {
-    /// Moves to another phase. It panics if the container may not enter that phase, so commands
-    /// must skip such containers.
+    /// Transitions to `next`. Panics on an illegal transition, so commands must check the phase
+    /// first.
     pub(crate) fn enter(&mut self, next: ContainerPhase) {
         assert!(
             self.phase.leads_to(next),

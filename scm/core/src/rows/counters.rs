@@ -56,7 +56,7 @@ impl Counters {
 
     pub(crate) fn write(&self, tables: &mut dyn WriteTables) -> Result<(), StorageFault> {
         let before = Self::read(tables)?;
-        // Counters are read, increased and written within one log entry, so no other change can
+        // Counters are read, incremented and written within one log entry, so no other change can
         // interleave.
         assert!(self.is_past(&before), "a counter decreased: {self:?} after {before:?}");
         tables.put(META, KEY, encode(self));

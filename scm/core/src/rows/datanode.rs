@@ -1,4 +1,4 @@
-//! Datanodes that have registered.
+//! Registered datanodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use types::{DatanodeId, Endpoint, Timestamp};
 
 use super::{DATANODES, Row};
 
-/// Stored under `datanodes / id`. Whether the datanode is alive is part of the cluster view.
+/// Stored under `datanodes / id`. Liveness is tracked separately, in the cluster view.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct DatanodeRow {
     #[n(0)]

@@ -109,7 +109,7 @@ pub(crate) fn insert<R: Row>(
     // two owners.
     assert!(
         tables.get(R::TABLE, &key.bytes())?.is_none(),
-        "a new number for table {} is already in use",
+        "a newly assigned id in table {} is already in use",
         R::TABLE.name
     );
     put(tables, key, row);
@@ -127,7 +127,7 @@ pub enum ScanControl {
     Stop,
 }
 
-/// Visits the rows of a kind in key order, starting at `from`.
+/// Visits the rows of type `R` in key order, starting at `from`.
 pub fn for_each_row<R: Row>(
     tables: &dyn ReadTables,
     from: R::Key,
@@ -142,7 +142,7 @@ pub fn for_each_row<R: Row>(
     })
 }
 
-/// Returns all rows of a kind. Use it only for kinds that have few rows.
+/// Returns all rows of type `R`. Use only for small tables.
 pub fn all<R: Row>(tables: &dyn ReadTables) -> Result<Vec<(R::Key, R)>, StorageFault> {
     let mut rows = Vec::new();
     for_each_row::<R>(tables, R::Key::FIRST, |key, row| {

@@ -14,7 +14,7 @@ pub enum PipelinePhase {
     Allocated,
     #[n(1)]
     Open,
-    /// Takes no new containers, and its containers are being closed. After that, its row is
+    /// Accepts no new containers, and its containers are being closed. After that, its row is
     /// removed, and datanodes that still serve the pipeline are told to destroy it.
     #[n(2)]
     Closing,
@@ -60,7 +60,7 @@ impl PipelineRow {
         self.datanodes().any(|member| member == datanode)
     }
 
-    /// Returns the number of members that a commit needs.
+    /// Returns the quorum size.
     pub fn majority(&self) -> usize {
         self.members.len() / 2 + 1
     }

@@ -66,7 +66,7 @@ impl AdminError {
     }
 }
 
-/// Limits for a request. The size limit for the response is high, because lists are not paginated.
+/// Request limits. The response size limit is generous because listings are not paginated.
 const LIMITS: Limits = Limits { timeout: Duration::from_secs(30), max_bytes: 1 << 30 };
 
 /// Query parameter that makes an S3 endpoint refuse the request. Without it, a `PUT /secret` that
@@ -82,13 +82,13 @@ struct Request {
     body: Option<String>,
 }
 
-/// Format of the response to a successful request.
+/// Expected format of a successful response.
 #[derive(Debug, Clone, Copy)]
 enum Answer {
     Nothing,
     Fields(&'static [&'static str]),
     Rows,
-    /// Entries of an ACL.
+    /// ACL entries.
     Entries,
 }
 
@@ -310,7 +310,7 @@ fn limit(Limit(limit): Limit) -> String {
     limit.map_or_else(|| "none".to_owned(), |limit| limit.to_string())
 }
 
-/// Adds the parameters that have a value to the path's query string.
+/// Appends the parameters to the path's query string, skipping unset ones.
 fn with_query(
     path: &str,
     fields: impl IntoIterator<Item = (&'static str, Option<String>)>,

@@ -1,5 +1,5 @@
-//! Endpoint that `trioxide admin` connects to. If it is not an admin listener, the error says what
-//! it is and which address to use.
+//! The endpoint that `trioxide admin` connects to. If some other service answers there, the error
+//! identifies it and suggests the right address.
 
 use bytes::Bytes;
 use http::{Response, StatusCode, Uri, header};
@@ -61,7 +61,7 @@ impl<'a> Endpoint<'a> {
         }
     }
 
-    /// Returns the error for a response that cannot come from an admin listener.
+    /// Returns the error for a response that cannot have come from an admin listener.
     pub(super) fn strange(&self, answer: &Response<Bytes>) -> EndpointError {
         let endpoint = self.given.to_owned();
         if speaks_tls(answer) && self.address.scheme_str() == Some("http") {

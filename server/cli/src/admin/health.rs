@@ -1,5 +1,5 @@
-//! `trioxide health`: asks the process on this machine whether it is ready. Images without a shell
-//! use it as their health check.
+//! `trioxide health`: asks the local process whether it is ready. Images without a shell use it as
+//! their health check.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
@@ -11,7 +11,7 @@ use web_client::{Limits, WebClient, WebError, check_address};
 use super::endpoint::{Endpoint, EndpointError};
 use crate::args::HealthArgs;
 
-/// Limits for the request. A process that misses this timeout is too slow to serve clients.
+/// Request limits. A process that misses this timeout is too slow to serve clients.
 const LIMITS: Limits = Limits { timeout: Duration::from_secs(5), max_bytes: 64 << 10 };
 
 #[derive(Debug, thiserror::Error)]
@@ -26,8 +26,7 @@ pub enum HealthError {
     NotReady(String),
 }
 
-/// Succeeds if the process is ready. Without an endpoint in the arguments, uses the admin listener
-/// that the configuration names.
+/// Succeeds if the process is ready. The endpoint defaults to the configured admin listener.
 pub async fn check_health(args: &HealthArgs) -> Result<(), HealthError> {
     let given = match &args.endpoint {
         Some(endpoint) => endpoint.clone(),
@@ -44,7 +43,7 @@ pub async fn check_health(args: &HealthArgs) -> Result<(), HealthError> {
     }
 }
 
-/// Returns the URL of this machine's own admin listener.
+/// Returns the URL of the local admin listener.
 fn local_endpoint(admin: &AdminSection) -> String {
     let scheme = if admin.tls.cert_file.is_some() { "https" } else { "http" };
     let host = match admin.addr.ip() {

@@ -61,7 +61,7 @@ impl Kind {
     }
 }
 
-/// Returns the IAM call for a command, or `None` if the command does not concern identities.
+/// Returns the IAM call for a command, or `None` if it is not an IAM command.
 pub(super) fn call_of(command: &AdminCommand) -> Result<Option<Call>, CallError> {
     Ok(Some(match command {
         AdminCommand::User(command) => of_holder(Kind::User, command)?,
@@ -180,7 +180,7 @@ fn of_key(command: &KeyCommand) -> Call {
     }
 }
 
-/// Formats a response as text: a list becomes a table, and anything else has one line per field.
+/// Formats a response as text: a list becomes a table, and anything else gets one line per field.
 pub(super) fn for_people(answer: &Value) -> String {
     let result = &answer["result"];
     if let Some(pair) = result.get("AccessKey") {

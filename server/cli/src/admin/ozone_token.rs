@@ -11,7 +11,7 @@ use std::path::Path;
 use ozone_client::Credentials;
 use ozone_core::token::{OM_KIND, Token};
 
-/// Writes a token file that only its owner can read.
+/// Writes a token file with owner-only permissions.
 pub(super) fn write(credentials: &Credentials, oms: &[String], path: &Path) -> io::Result<String> {
     let token = Token {
         identifier: credentials.identifier(),
@@ -29,7 +29,7 @@ pub(super) fn write(credentials: &Credentials, oms: &[String], path: &Path) -> i
     Ok(format!("export HADOOP_TOKEN_FILE_LOCATION={}", std::path::absolute(path)?.display()))
 }
 
-/// Resolves the host names of the OMs. Clients select a token by the IP address of their server.
+/// Resolves the OM host names, because clients look up tokens by server IP address.
 fn addresses(oms: &[String]) -> io::Result<Vec<String>> {
     let mut addresses = Vec::new();
     for om in oms {

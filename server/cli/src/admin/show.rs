@@ -155,7 +155,7 @@ fn token(command: &TokenCommand, answer: &Value) -> String {
 
 fn explanation(answer: &Value) -> String {
     let about = match &answer["bucket"] {
-        // Not every refused request concerns a bucket.
+        // Not every denied request targets a bucket.
         Value::Null => String::new(),
         bucket => format!("bucket  {}\n", text(bucket)),
     };
@@ -209,7 +209,7 @@ fn status(answer: &Value) -> String {
     out.trim_end().to_owned()
 }
 
-/// Formats a number of bytes in binary units with about three digits.
+/// Formats a byte count in binary units, to about three significant digits.
 fn size(bytes: &Value) -> String {
     let bytes = bytes.as_u64().unwrap_or(0);
     let units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];

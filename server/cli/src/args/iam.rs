@@ -1,10 +1,11 @@
-//! `trioxide admin user|group|role|policy|key`: identities of an account, through IAM calls.
+//! `trioxide admin user|group|role|policy|key`: manages an account's identities through the IAM
+//! API.
 
 use std::path::PathBuf;
 
 use clap::Subcommand;
 
-/// Commands that users, groups and roles have in common. All three can have policies.
+/// Subcommands shared by users, groups and roles, all of which can hold policies.
 #[derive(Debug, Subcommand)]
 pub enum HolderCommand {
     /// List the names of all identities of this kind
@@ -83,7 +84,7 @@ pub enum KeyCommand {
     },
     /// Create a key pair and show its secret once
     Create {
-        /// User who gets the keys [default: the account itself]
+        /// User to create the key pair for [default: the account itself]
         user: Option<String>,
     },
     /// Disable a key: requests signed with it fail from now on

@@ -1,4 +1,4 @@
-//! Arguments and help texts of the command line.
+//! Command-line arguments and help text.
 
 mod generate;
 mod iam;
@@ -33,7 +33,7 @@ pub enum Command {
     Scm(RoleArgs),
     /// Run a datanode, which stores blocks on this machine's disks
     Datanode(RoleArgs),
-    /// Run an S3 endpoint of a cluster
+    /// Run an S3 gateway for a cluster
     Gateway(RoleArgs),
     /// Administer a running server or cluster
     Admin(AdminArgs),
@@ -46,7 +46,7 @@ pub enum Command {
     Selftest(SelftestArgs),
     /// Set up buckets with MinIO's `mc` commands, for existing compose files
     Mc(ClientArgs),
-    /// Generate a join token, the one secret that the processes of a cluster share
+    /// Generate a join token, the secret shared by all processes in a cluster
     Token,
     /// Check the configuration and show the settings in effect, without secrets
     Config(ConfigArgs),
@@ -73,7 +73,7 @@ pub struct ConfigFile {
 pub struct ServerArgs {
     #[command(flatten)]
     pub file: ConfigFile,
-    /// Directory for all data of this process
+    /// Data directory for this process
     #[arg(long, value_name = "DIR")]
     pub data: Option<PathBuf>,
     /// Address of the S3 endpoint [default: 127.0.0.1:9878]
@@ -90,7 +90,7 @@ pub struct ServerArgs {
 pub struct RoleArgs {
     #[command(flatten)]
     pub file: ConfigFile,
-    /// Directory for all data of this process
+    /// Data directory for this process
     #[arg(long, value_name = "DIR")]
     pub data: Option<PathBuf>,
     /// Name of this process in the cluster
@@ -218,7 +218,7 @@ pub enum RepairTool {
         /// The `raft` directory in the data directory of the stopped process
         #[arg(long, value_name = "DIR")]
         dir: PathBuf,
-        /// Make the change; without this option, only report the damage
+        /// Apply the repair; without this option, only report the damage
         #[arg(long)]
         yes: bool,
         /// Allow truncating the log of a cluster member. Its Raft group may lose acknowledged
@@ -231,7 +231,7 @@ pub enum RepairTool {
         /// Directory named in `datanode.disks`, or `blocks` in the data directory
         #[arg(long, value_name = "DIR")]
         disk: PathBuf,
-        /// Make the change
+        /// Apply the repair
         #[arg(long)]
         yes: bool,
     },
@@ -240,7 +240,7 @@ pub enum RepairTool {
         /// Directory named in `datanode.disks`, or `blocks` in the data directory
         #[arg(long, value_name = "DIR")]
         disk: PathBuf,
-        /// Make the change
+        /// Apply the repair
         #[arg(long)]
         yes: bool,
     },
@@ -272,7 +272,7 @@ pub struct AdminArgs {
         global = true
     )]
     pub secret_key: Option<String>,
-    /// Act in another account; only for cluster administrators
+    /// Operate on another account (cluster administrators only)
     #[arg(long, value_name = "ID", global = true)]
     pub account: Option<String>,
     /// Print the result as one JSON document
@@ -284,7 +284,7 @@ pub struct AdminArgs {
 
 #[derive(Debug, Subcommand)]
 pub enum AdminCommand {
-    /// Show the state of the cluster and its problems
+    /// Show the cluster status and any problems
     Status,
     /// List the running processes with their addresses, roles and versions
     Services,
@@ -306,22 +306,22 @@ pub enum AdminCommand {
     /// Manage volumes, which contain buckets
     #[command(subcommand)]
     Volume(VolumeCommand),
-    /// Manage the quotas of volumes and buckets
+    /// Manage volume and bucket quotas
     #[command(subcommand)]
     Quota(QuotaCommand),
-    /// Manage users of the account
+    /// Manage IAM users
     #[command(subcommand)]
     User(HolderCommand),
-    /// Manage groups of the account
+    /// Manage IAM groups
     #[command(subcommand)]
     Group(HolderCommand),
-    /// Manage roles of the account
+    /// Manage IAM roles
     #[command(subcommand)]
     Role(HolderCommand),
-    /// Manage the managed policies of the account
+    /// Administer the account's managed policies
     #[command(subcommand)]
     Policy(PolicyCommand),
-    /// Manage access keys of the account and its users
+    /// Manage access keys for the account and its users
     #[command(subcommand)]
     Key(KeyCommand),
     /// Manage delegation tokens: credentials for a job that acts on your behalf
@@ -342,10 +342,10 @@ pub enum AdminCommand {
     },
     /// Explain why a request was refused, given the request id from the response
     Explain { request_id: String },
-    /// Manage the keys for SSE-KMS
+    /// Manage SSE-KMS keys
     #[command(subcommand)]
     Kms(KmsCommand),
-    /// Show events that have not been delivered
+    /// Show undelivered events
     Notifications {
         /// Only events for this destination
         #[arg(long)]
@@ -362,7 +362,7 @@ pub enum OmCommand {
     Roles,
     /// Transfer leadership to another member
     Transfer {
-        /// Id of the member [default: the member with the most complete log]
+        /// Id of the new leader [default: the most up-to-date member]
         #[arg(long)]
         to: Option<u64>,
     },
@@ -377,13 +377,13 @@ pub enum ScmCommand {
     Roles,
     /// Transfer leadership to another member
     Transfer {
-        /// Id of the member [default: the member with the most complete log]
+        /// Id of the new leader [default: the most up-to-date member]
         #[arg(long)]
         to: Option<u64>,
     },
     /// Show whether the cluster is in safe mode and refuses writes
     SafeMode {
-        /// End safe mode now
+        /// Leave safe mode now
         #[arg(long)]
         leave: bool,
     },
@@ -391,7 +391,7 @@ pub enum ScmCommand {
     Pipelines,
     /// List containers and their replicas
     Containers {
-        /// Only containers with fewer healthy replicas than they should have
+        /// Show only containers with too few healthy replicas
         #[arg(long)]
         unhealthy: bool,
     },
@@ -407,16 +407,16 @@ pub enum DatanodeCommand {
 pub enum SecretCommand {
     /// Create a secret and show it once
     Create {
-        /// User who gets the secret [default: you]
+        /// User to create the secret for [default: you]
         user: Option<String>,
         /// Create a second secret; the existing one works until it is revoked
         #[arg(long)]
         rotate: bool,
     },
-    /// Give a user an existing key pair
+    /// Import an existing key pair for a user
     Import {
         user: String,
-        /// Access key of the pair
+        /// Access key to import
         key: String,
         /// File that contains the secret key [default: standard input]
         #[arg(long, value_name = "FILE")]
@@ -501,11 +501,11 @@ pub enum AccountCommand {
         /// Display name in S3 [default: the id]
         #[arg(long)]
         name: Option<String>,
-        /// E-mail address; ACLs can use it to name the account
+        /// Email address, which ACLs can use to identify the account
         #[arg(long)]
         email: Option<String>,
-        /// Volume for the account's buckets; it cannot be changed later [default: s3v, which
-        /// accounts share]
+        /// Volume for the account's buckets; it cannot be changed later [default: the shared volume
+        /// s3v]
         #[arg(long)]
         volume: Option<String>,
         /// Make the account a cluster administrator
@@ -515,17 +515,17 @@ pub enum AccountCommand {
         #[arg(long)]
         without_key: bool,
     },
-    /// Change the given settings of an account
+    /// Update an account's settings
     #[command(group(
         clap::ArgGroup::new("what").required(true).multiple(true).args(["name", "email", "admin"])
     ))]
     Update {
-        /// Id or number of the account
+        /// Account id or number
         id: String,
         /// Display name in S3
         #[arg(long)]
         name: Option<String>,
-        /// E-mail address; an empty value removes it
+        /// Email address; an empty value removes it
         #[arg(long)]
         email: Option<String>,
         /// Whether the account is a cluster administrator
@@ -534,7 +534,7 @@ pub enum AccountCommand {
     },
     /// Delete an account and its keys; the account must have no buckets or identities
     Delete {
-        /// Id or number of the account
+        /// Account id or number
         id: String,
     },
 }

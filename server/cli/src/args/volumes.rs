@@ -3,7 +3,7 @@
 use clap::{ArgGroup, Subcommand};
 use server_config::Size;
 
-/// New limit of a quota; `None` means unlimited.
+/// A new quota limit; `None` means unlimited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limit(pub Option<u64>);
 
@@ -31,7 +31,7 @@ fn limits() -> ArgGroup {
 pub enum VolumeCommand {
     /// List the volumes with their quotas and usage
     List {
-        /// Only volumes of this account
+        /// List only volumes owned by this account
         #[arg(long, value_name = "ID")]
         owner: Option<String>,
     },

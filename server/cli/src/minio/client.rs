@@ -19,11 +19,11 @@ use web_client::{Limits, WebClient, WebError, check_address};
 
 use crate::region::ServerRegion;
 
-/// How long requests are retried while the server is starting. Many compose files run `mc` at the
-/// same time as the server, and MinIO's client retries its requests too.
+/// How long to retry requests while the server is starting. Many compose files run `mc` at the same
+/// time as the server, and MinIO's client retries its requests too.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_EVERY: Duration = Duration::from_millis(300);
-/// Limits of one request. A listing has at most 1,000 keys of 1,024 bytes.
+/// Per-request limits. A listing holds at most 1,000 keys of up to 1,024 bytes each.
 const LIMITS: Limits = Limits { timeout: Duration::from_secs(30), max_bytes: 16 << 20 };
 /// Maximum number of elements in a listing: a thousand objects with up to ten properties each.
 const MAX_ELEMENTS: usize = 20_000;
@@ -60,7 +60,7 @@ enum Command {
         #[arg(long, hide = true)]
         region: Option<String>,
     },
-    /// Delete an object, or all objects below a prefix
+    /// Delete an object, or all objects under a prefix
     Rm {
         #[arg(value_name = "SERVER/BUCKET/KEY")]
         target: String,
@@ -71,7 +71,7 @@ enum Command {
         #[arg(long)]
         force: bool,
     },
-    /// Set the permissions of clients without credentials
+    /// Set anonymous access permissions
     #[command(subcommand, alias = "policy")]
     Anonymous(AnonymousCommand),
     /// Enable versioning, which keeps old versions of objects
@@ -147,7 +147,7 @@ enum Permission {
 }
 
 impl Permission {
-    /// Returns the actions on the bucket and those on its objects.
+    /// Returns the bucket-level and object-level actions.
     fn actions(self) -> (Vec<&'static str>, Vec<&'static str>) {
         let (mut bucket, mut objects) = (Vec::new(), Vec::new());
         if matches!(self, Self::Download | Self::Public) {
@@ -278,7 +278,7 @@ struct Target {
 }
 
 impl Target {
-    /// Sends a request for the bucket itself.
+    /// Sends a bucket-level request.
     async fn send(
         &self,
         client: &Client,
@@ -424,7 +424,7 @@ impl Client {
     }
 }
 
-/// Converts an error response. Responses to health checks have no body.
+/// Converts an error response. Health check responses have no body.
 fn refusal(status: StatusCode, body: &[u8]) -> ClientError {
     let read = || -> Result<(String, String), MalformedXml> {
         let (mut code, mut message) = (String::new(), String::new());
@@ -487,7 +487,7 @@ fn with_permission(mut policy: Value, bucket: &str, prefix: &str, grant: Permiss
     policy
 }
 
-/// File with the server aliases, in the format of MinIO's client.
+/// The server alias file, in `mc`'s format.
 struct Names(PathBuf);
 
 impl Names {

@@ -1,5 +1,5 @@
-//! Compatibility with compose files written for MinIO. Supports the arguments and variables of
-//! MinIO's server, and the commands of MinIO's client that prepare buckets.
+//! Compatibility with compose files written for MinIO. Supports MinIO's server arguments and
+//! environment variables, and the `mc` commands for setting up buckets.
 
 mod client;
 mod server;

@@ -1,9 +1,9 @@
 //! Arguments and environment variables of MinIO's server.
 //!
-//! `server /data --console-address ":9001"` starts Trioxide like MinIO: with S3 on port 9000, for
-//! every region, for web pages from every origin, and with a bucket for each directory in `/data`.
-//! These defaults do not replace what the operator has configured. Settings without an equivalent
-//! are ignored and logged once.
+//! `server /data --console-address ":9001"` starts Trioxide with MinIO's defaults: S3 on port 9000,
+//! any region, any CORS origin, and a bucket for each directory in `/data`. Explicit configuration
+//! takes precedence over these defaults. Settings without an equivalent are ignored and logged
+//! once.
 
 use std::ffi::OsString;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -16,10 +16,10 @@ use server_config::{Bucket, Config, ConsoleAddr, LoadError, LogFormat, Notice};
 
 /// MinIO's default port.
 const S3_PORT: u16 = 9000;
-/// Port of MinIO's console in its documentation and in most compose files.
+/// Console port used in MinIO's documentation and in most compose files.
 const CONSOLE_PORT: u16 = 9001;
-/// Directory where MinIO keeps its own data. Its existence shows that the objects next to it are
-/// stored in MinIO's format.
+/// MinIO's internal metadata directory. If it exists, the objects alongside it are stored in
+/// MinIO's format.
 const DATA_OF_MINIO: &str = ".minio.sys";
 /// Trioxide's own directories, which are not buckets.
 const OWN_FOLDERS: [&str; 6] = ["blocks", "om", "pki", "pki-admin", "raft", "scm"];
@@ -44,7 +44,7 @@ const REGIONS: [&str; 3] = ["MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_N
 /// equivalents.
 #[derive(Debug, Default, PartialEq, Eq, Args)]
 pub struct ServerCompat {
-    /// Directory for all data, as in MinIO
+    /// Data directory, as in MinIO
     #[arg(value_name = "DIR", hide = true, conflicts_with = "data")]
     folders: Vec<String>,
     /// Address of the S3 endpoint, as in MinIO
@@ -73,8 +73,8 @@ pub fn normalize(arguments: impl Iterator<Item = OsString>) -> Vec<OsString> {
 }
 
 impl ServerCompat {
-    /// Applies the arguments and MinIO's variables to the configuration. Without such arguments,
-    /// nothing changes.
+    /// Applies the arguments and MinIO's variables to the configuration. Does nothing unless
+    /// MinIO-style arguments were given.
     pub fn apply(
         &self,
         config: &mut Config,
@@ -122,7 +122,7 @@ impl ServerCompat {
         Ok(())
     }
 
-    /// Returns the directory in the arguments. More than one is an error.
+    /// Returns the data directory given on the command line. Fails if there is more than one.
     fn folder(&self) -> Result<Option<PathBuf>, LoadError> {
         let [folder] = self.folders.as_slice() else {
             return match self.folders.len() {
@@ -175,8 +175,8 @@ fn split_list(text: &str) -> Vec<String> {
     text.split(',').map(|item| item.trim().to_owned()).collect()
 }
 
-/// Parses an address such as `:9000`, which means all addresses of this machine. The port is
-/// optional after the colon.
+/// Parses an address such as `:9000`, which means all interfaces. The port is optional after the
+/// colon.
 fn listen_address(argument: &str, text: &str, default: u16) -> Result<SocketAddr, LoadError> {
     let port = match text.strip_prefix(':') {
         Some("") => Some(default),

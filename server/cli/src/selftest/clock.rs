@@ -1,4 +1,4 @@
-//! Checks the clocks of the machine while the other checks run.
+//! Monitors the system clocks while the other checks run.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,8 +11,8 @@ use super::report::Finding;
 
 const TOPIC: &str = "clock";
 const INTERVAL: Duration = Duration::from_millis(5);
-/// Maximum time for reading the wall clock. If it takes longer, the thread was paused, and the
-/// reading is not compared with the monotonic clock.
+/// Maximum time a wall-clock reading may take. A slower reading means that the thread was
+/// descheduled, so it is not compared with the monotonic clock.
 const MAX_GAP_NS: i128 = 1_000_000;
 const MAX_JUMP_MS: u64 = 100;
 /// Start of 2026 in Unix time. An earlier time predates this release, so it must be wrong.
@@ -22,11 +22,12 @@ const OLDEST: u64 = 1_767_225_600;
 pub(super) struct ClockReadings {
     /// Whether the monotonic clock has gone backwards.
     went_back: bool,
-    /// Largest sudden change of the wall clock.
+    /// Largest wall-clock jump observed.
     jump_ms: u64,
-    /// Wall-clock time in seconds since 1970.
+    /// Wall-clock time in seconds since the Unix epoch.
     now: u64,
-    /// Whether a time service keeps the clock correct. `None` if the kernel does not report it.
+    /// Whether the clock is synchronized by a time service. `None` if the kernel does not report
+    /// it.
     is_synchronized: Option<bool>,
 }
 
@@ -58,8 +59,8 @@ impl ClockReadings {
         if self.went_back {
             return Finding::problem(
                 TOPIC,
-                "the monotonic clock went backwards, which is a fault of the hardware or \
-                 hypervisor",
+                "the monotonic clock went backwards, which indicates a hardware or hypervisor \
+                 fault",
                 "Update the firmware, or choose another clock source in the kernel's options.",
             );
         }
@@ -122,7 +123,7 @@ fn wall_ns() -> i128 {
 /// Asks the kernel whether a time service has synchronized the clock.
 #[expect(unsafe_code, reason = "rustix does not have this system call")]
 fn is_synchronized() -> Option<bool> {
-    // SAFETY: all fields are numbers, for which zero is valid. With `modes` 0, the call only reads
+    // SAFETY: all fields are integers, for which zero is valid. With `modes` 0, the call only reads
     // the clock's state into the structure.
     let (state, time) = unsafe {
         let mut time: libc::timex = std::mem::zeroed();

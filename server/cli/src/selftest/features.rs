@@ -21,13 +21,13 @@ const MANY_WITHIN: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Feature {
-    /// Replaces a file atomically: rename, and sync the directory.
+    /// Replaces a file atomically by renaming it and syncing the directory.
     Replace,
     /// Keeps a second server out of the data directory.
     Lock,
-    /// Reserves the ballast of a datanode.
+    /// Preallocates a datanode's ballast.
     Reserve,
-    /// Frees the space of deleted blocks.
+    /// Reclaims the space used by deleted blocks.
     PunchHole,
     ManyFiles,
     LongFile,
@@ -38,14 +38,14 @@ pub(super) enum Feature {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Failure {
     Unsupported,
-    /// The disk or the user's quota is full.
+    /// The disk is full, or the user's quota is exhausted.
     Full,
     Other(String),
 }
 
 pub(super) type Tried = (Feature, Result<(), Failure>);
 
-/// Tries all features. `folder` is an empty directory.
+/// Probes every feature in `folder`, which must be empty.
 pub(super) fn try_all(folder: &Path, allows_long_files: bool) -> Vec<Tried> {
     use Feature::{Lock, LongFile, ManyFiles, PunchHole, ReadBack, Replace, Reserve};
     let attempt = |feature: Feature| (feature, feature.attempt(folder).map_err(Failure::from));
@@ -96,7 +96,7 @@ pub(super) fn findings(tried: &[Tried]) -> Vec<Finding> {
         return vec![Finding::problem(
             TOPIC,
             "the disk has no space for the test files",
-            "Free some space, or raise the quota of this user.",
+            "Free some space, or raise this user's quota.",
         )];
     }
     let failed = tried.iter().filter_map(|(feature, outcome)| {
@@ -155,7 +155,7 @@ fn replace(folder: &Path) -> io::Result<()> {
         fs::rename(&temporary, &path)?;
         File::open(folder)?.sync_all()?;
     }
-    expect(fs::read(&path)? == b"new", "the file has its old content")
+    expect(fs::read(&path)? == b"new", "the file still has its old content")
 }
 
 fn lock(folder: &Path) -> io::Result<()> {
@@ -165,7 +165,7 @@ fn lock(folder: &Path) -> io::Result<()> {
     match File::open(&path)?.try_lock() {
         Err(fs::TryLockError::WouldBlock) => Ok(()),
         Err(fs::TryLockError::Error(error)) => Err(error),
-        Ok(()) => Err(io::Error::other("two processes got the same lock")),
+        Ok(()) => Err(io::Error::other("two processes acquired the same lock")),
     }
 }
 
@@ -216,7 +216,7 @@ fn many_files(folder: &Path) -> io::Result<()> {
     }
     File::open(&folder)?.sync_all()?;
     let listed = fs::read_dir(&folder)?.collect::<io::Result<Vec<_>>>()?.len();
-    expect(listed == created as usize, "the directory does not list all of them")
+    expect(listed == created as usize, "the directory listing is incomplete")
 }
 
 fn read_back(folder: &Path) -> io::Result<()> {

@@ -43,7 +43,8 @@ impl FileSystem {
         let journal = (!self.has_journal).then(|| {
             Finding::problem(
                 TOPIC,
-                "this ext4 has no journal, so a power failure can damage its directories",
+                "this ext4 file system has no journal, so a power failure can damage its \
+                 directories",
                 "Unmount it and add a journal with `tune2fs -O has_journal DEVICE`.",
             )
         });
@@ -57,7 +58,7 @@ impl FileSystem {
     }
 }
 
-/// Returns whether the file system is an ext4 without a journal.
+/// Returns whether the file system is ext4 without a journal.
 fn lacks_journal(mount: &Mount) -> bool {
     // The link ends with the name of the device, such as `sda1`.
     let link = fs::read_link(Path::new("/sys/dev/block").join(&mount.device));

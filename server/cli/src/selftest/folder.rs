@@ -7,17 +7,17 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 const NAME: &str = "trioxide-selftest";
-/// File that marks a directory as created by this command. A directory with other files and without
-/// the marker belongs to the user.
+/// File that marks a directory as created by this command. A non-empty directory without the marker
+/// belongs to the user.
 const MARKER: &str = "created-by-trioxide-selftest";
 const CHECKS: &str = "checks";
 const POWER_CUT: &str = "power-cut";
 
-/// Directory of the self-test. It is removed when this value is dropped.
+/// The self-test's working directory, removed on drop.
 #[derive(Debug)]
 pub(super) struct WorkFolder {
     path: PathBuf,
-    /// Whether an earlier run left records of a power failure test that are still needed.
+    /// Whether to keep the records left by an earlier power failure test.
     keeps_records: bool,
     /// Holds the lock that keeps a second self-test out.
     _marker: File,
@@ -71,13 +71,12 @@ impl WorkFolder {
         }
     }
 
-    /// Empty directory for files that are only needed during this run.
+    /// Scratch directory for this run.
     pub(super) fn checks(&self) -> PathBuf {
         self.path.join(CHECKS)
     }
 
-    /// Path of the directory with the records of the power failure test. Does not create the
-    /// directory.
+    /// Returns the directory for the power failure test's records, without creating it.
     pub(super) fn power_cut(&self) -> PathBuf {
         self.path.join(POWER_CUT)
     }

@@ -1,4 +1,4 @@
-//! Checks the free space, and the limits of this process.
+//! Checks free space and the process's resource limits.
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use rustix::process::{Resource, getrlimit};
 use super::report::Finding;
 
 const GIB: u64 = 1 << 30;
-/// Free space below which a server soon refuses writes. It includes the reserve of a datanode, its
+/// Free space below which a server will soon reject writes. Covers the datanode's reserve, its
 /// ballast, and the logs.
 const MIN_FREE: u64 = 2 * GIB;
 /// Minimum number of free inodes, for containers and logs. 10,000 containers hold about 45 TB.

@@ -1,7 +1,7 @@
 //! `trioxide selftest`: checks whether objects stored on this machine survive a power failure.
 //!
-//! Each module measures one property and evaluates the result in a pure function. All files are in
-//! a separate directory, which is removed at the end (`folder`).
+//! Each module measures one property and evaluates the result in a pure function. All files are
+//! written to a separate directory, which is removed at the end (`folder`).
 
 mod clock;
 mod features;
@@ -52,7 +52,7 @@ pub struct SelftestArgs {
     json: bool,
 }
 
-/// Findings about the machine, and measured values.
+/// Findings and measurements for this machine.
 #[derive(Debug, Default)]
 struct Examination {
     findings: Vec<Finding>,

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-/// Result of one check, with what to do about it.
+/// Result of one check, with any recommended action.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Finding {
     pub(super) level: Level,
@@ -29,7 +29,7 @@ pub(super) enum Level {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verdict {
-    /// There is no problem, and the machine has survived a power failure.
+    /// No problem was found, and the machine has survived a power failure.
     Kept,
     /// No problem was found, but the power failure test has not been completed.
     Unproven,

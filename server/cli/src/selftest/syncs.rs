@@ -1,4 +1,4 @@
-//! Measures how many syncs per second the disk can do.
+//! Measures the disk's sync rate.
 
 use std::fs::File;
 use std::io;

@@ -1,4 +1,4 @@
-//! Management of accounts. The id is a query parameter, because it may contain slashes.
+//! Account management. The id is a query parameter, because it may contain slashes.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ pub(super) struct AccountQuery {
     email: Option<String>,
     admin: Option<bool>,
     volume: Option<String>,
-    /// Whether a new account gets a key pair; `None` means yes.
+    /// Whether to generate a key pair for a new account. Defaults to true.
     key: Option<bool>,
 }
 

@@ -1,4 +1,4 @@
-//! Events that have not been delivered.
+//! Undelivered notification events.
 
 use std::sync::Arc;
 
@@ -16,8 +16,8 @@ pub(super) struct EventsQuery {
     destination: Option<String>,
 }
 
-/// `GET` lists the waiting and the dead-lettered events. `POST` retries the dead-lettered events of
-/// one destination.
+/// `GET` lists pending and dead-lettered events. `POST` retries a destination's dead-lettered
+/// events.
 pub(super) async fn undelivered(
     State(admin): State<Arc<Admin>>,
     Query(EventsQuery { destination }): Query<EventsQuery>,

@@ -1,4 +1,4 @@
-//! Errors as JSON: `{"code", "message"}`, with S3's code where S3 has one.
+//! JSON error responses: `{"code", "message"}`, using the S3 error code where one exists.
 
 use axum::Json;
 use axum::http::StatusCode;
@@ -16,11 +16,11 @@ pub(super) struct Failure {
     status: StatusCode,
     code: &'static str,
     message: String,
-    /// Oldest log index that the client can continue from. Set if the requested changes are no
-    /// longer available.
+    /// Oldest log index that the client can resume from. Set if the requested changes are no longer
+    /// available.
     oldest: Option<u64>,
     /// Region that the server expects. Set if the request was signed for another region, so that
-    /// clients can sign it again.
+    /// clients can re-sign it.
     region: Option<String>,
 }
 
@@ -202,7 +202,7 @@ impl Failure {
         Self::new(StatusCode::BAD_REQUEST, "InvalidArgument", message)
     }
 
-    /// Converts an error status of the HTTP framework.
+    /// Converts an error status returned by the HTTP framework.
     pub(super) fn of_status(status: StatusCode) -> Self {
         match status {
             StatusCode::NOT_FOUND => Self::new(status, "NoSuchRoute", "no such path"),

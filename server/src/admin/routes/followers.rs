@@ -1,4 +1,4 @@
-//! Change feed and snapshots of the namespace, for programs that keep a copy of it.
+//! Namespace change feed and snapshots, for clients that mirror the namespace.
 
 use std::io;
 use std::sync::Arc;
@@ -18,15 +18,15 @@ use super::failure::Failure;
 use super::{Admin, Reply, Request};
 use crate::admin::namespace;
 
-/// Default number of changes in a page.
+/// Default number of changes per page.
 const CHANGES: u32 = 1_000;
-/// Maximum number of changes in a page.
+/// Maximum number of changes per page.
 const MAX_CHANGES: u32 = 10_000;
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ChangesQuery {
-    /// Log index of the last change that the client has.
+    /// Log index of the last change that the client has seen.
     after: u64,
     limit: Option<u32>,
 }
@@ -70,7 +70,7 @@ pub(super) async fn snapshot(
     Ok((kind, Body::from_stream(pages)).into_response())
 }
 
-/// Position in a snapshot.
+/// Read cursor into a snapshot.
 struct Reading {
     admin: Arc<Admin>,
     request: Request,

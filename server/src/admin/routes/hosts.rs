@@ -12,7 +12,7 @@ use axum::http::{Version, header, request};
 pub(crate) struct S3Hosts {
     /// Domains of the S3 endpoint and its buckets, in lowercase.
     domains: Vec<String>,
-    /// Port of the S3 listener, and of the web console, which serves S3 as well.
+    /// Ports of the S3 listener and the web console, which also serves S3.
     s3_ports: Vec<u16>,
     admin_port: u16,
 }
@@ -27,7 +27,7 @@ impl S3Hosts {
     }
 
     /// Whether the request was signed for the S3 endpoint. A host that matches neither listener is
-    /// assumed to be another name for the admin listener.
+    /// assumed to be an alias for the admin listener.
     pub(super) fn are_of(&self, request: &request::Parts) -> bool {
         let named = request
             .headers

@@ -22,7 +22,7 @@ use super::failure::Failure;
 use super::listener::Trace;
 use super::{Admin, LIMITS, Reply, Request};
 
-/// Handles an IAM call in the query format of AWS clients.
+/// Handles an IAM request in the AWS Query protocol.
 pub(super) async fn wire(
     State(admin): State<Arc<Admin>>,
     ConnectInfo(from): ConnectInfo<Peer>,
@@ -49,15 +49,15 @@ pub(super) async fn wire(
     answer
 }
 
-/// Reads the body of a call. The sender is not authenticated yet, so the timeout is as short as for
-/// a request head.
+/// Reads the request body. The sender is not authenticated yet, so the timeout is as short as for a
+/// request head.
 async fn read(body: Body, within: Duration) -> Result<Bytes, Failure> {
     let whole = Limited::new(body, MAX_IAM_BYTES).collect();
     let whole = tokio::time::timeout(within, whole).await.map_err(|_| Failure::too_slow())?;
     whole.map(Collected::to_bytes).map_err(|_| Failure::too_large())
 }
 
-/// Handles a call from `trioxide admin`: `?Action=…`, signed like every administration request.
+/// Handles a call from `trioxide admin`: `?Action=…`, signed like any other admin request.
 pub(super) async fn asked(
     State(admin): State<Arc<Admin>>,
     Query(mut parameters): Query<Vec<(String, String)>>,
@@ -68,7 +68,7 @@ pub(super) async fn asked(
     let at = parameters.iter().position(|(name, _)| name == "Action");
     let action = at.map(|at| parameters.swap_remove(at).1).ok_or_else(Failure::method)?;
     let mut result = ask(&admin, &request, &by, IamService::Iam, &action, &parameters).await?;
-    // Collect all pages, because `trioxide admin` does not request further pages.
+    // Collect all pages, because `trioxide admin` does not paginate.
     while let Some(marker) = next_page(&result) {
         parameters.retain(|(name, _)| name != "Marker");
         parameters.push(("Marker".to_owned(), marker));
@@ -161,7 +161,7 @@ pub(super) async fn explain(
         .explain(admin.context(&request), Explain { by, request: asked })
         .await
         .map_err(Failure::call)?;
-    // A request with a wrong signature never reaches the OM, so only the gateway can explain it.
+    // A request with an invalid signature never reaches the OM, so only the gateway can explain it.
     let known = known.or_else(|| operations.authenticator.explain(asked));
     let found = known.ok_or_else(Failure::no_such_request)?;
     Ok(Json(json!({

@@ -1,4 +1,4 @@
-//! Keys of the built-in KMS.
+//! Key management for the built-in KMS.
 
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
 //! Middleware for every request to the admin listener: assigns a request id, builds the response if
 //! no route does, and writes a line to the audit log.
 //!
-//! Health checks and scrapes are not audited. They arrive every second and would hide the lines
-//! that matter.
+//! Health checks and scrapes are not audited. They arrive every second and would drown out the
+//! lines that matter.
 
 use std::borrow::Cow;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -36,7 +36,7 @@ pub(super) struct Trace {
     base: u128,
     calls: AtomicU64,
     signer: OnceLock<Signer>,
-    /// Access key named in a request whose signature is invalid.
+    /// Access key claimed by a request with an invalid signature.
     claimed: OnceLock<String>,
 }
 
@@ -54,7 +54,7 @@ impl Trace {
         request.extensions.get::<Arc<Self>>().map(Arc::as_ref)
     }
 
-    /// Id of the request, which the client also receives.
+    /// The request id, which is also returned to the client.
     pub(super) fn id(&self) -> RequestId {
         RequestId::from_u128(self.base)
     }
@@ -105,8 +105,8 @@ impl RequestHandler for AdminListener {
 
     fn handle(&self, peer: Peer, request: Request<Incoming>) -> BoxFuture<'_, Response<Body>> {
         let listener = self.clone();
-        // Handle the request in a separate task. It is then completed and audited even if the
-        // client disconnects, and a panic ends only this request.
+        // Handle the request in a separate task. That way it completes and is audited even if the
+        // client disconnects, and a panic affects only this request.
         let answered = tokio::spawn(async move { listener.answer(peer, request).await });
         async move {
             answered.await.unwrap_or_else(|panicked| {
@@ -185,8 +185,8 @@ impl AdminListener {
     }
 }
 
-/// Whether this is an administration path. The audit log contains the query of such requests,
-/// because it shows what was changed. Secrets are never in a query.
+/// Whether this is an admin path. For these paths the audit log records the query string, which
+/// shows what was changed and never contains secrets.
 fn is_ours(path: &str) -> bool {
     path.starts_with("/admin/v1/") || path.starts_with("/secret") || path == "/delegation-token"
 }
@@ -195,8 +195,8 @@ fn parameters(uri: &Uri) -> Vec<(String, String)> {
     Query::try_from_uri(uri).map(|Query(parameters)| parameters).unwrap_or_default()
 }
 
-/// Returns the name of an IAM call in the audit log, for example `iam:CreateUser`. Calls from AWS
-/// clients get the same names.
+/// Returns the audit log name for an IAM call, for example `iam:CreateUser`. Calls from AWS clients
+/// get the same names.
 fn iam_action(path: &str, parameters: &[(String, String)]) -> Option<Cow<'static, str>> {
     let (_, action) =
         parameters.iter().find(|(name, _)| path == "/admin/v1/iam" && name == "Action")?;

@@ -12,11 +12,11 @@ use types::{Endpoint, RaftRole, RaftStatus};
 
 use super::view;
 
-/// Clients that each call one specific member, not the current leader.
+/// Clients pinned to individual members, rather than following the leader.
 pub(crate) struct MemberClients<S: ?Sized>(pub(crate) Vec<(Endpoint, Arc<S>)>);
 
-/// Timeout for one member. A healthy member responds within milliseconds, or within a second if it
-/// has to hash its rows first.
+/// Per-member timeout. A healthy member responds within milliseconds, or within a second if it has
+/// to hash its rows first.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Status of each member in the configured order, or the error if the member did not respond.

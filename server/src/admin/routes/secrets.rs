@@ -3,7 +3,7 @@
 //!
 //! `PUT` generates a key pair, or imports the pair in the body, which only an administrator can do.
 //! With `?rotate`, the existing pair remains valid until it is revoked. `DELETE` revokes all pairs,
-//! or the one that `?access_key` names.
+//! or the one given by `?access_key`.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ use super::failure::Failure;
 use super::{Admin, Reply};
 use crate::admin::view;
 
-/// Size limit of the body: enough for an access key and the longest secret with their field names,
+/// Body size limit: enough for an access key and the longest secret with their field names,
 /// percent-encoded.
 const MAX_BYTES: usize = 4 << 10;
 
@@ -31,7 +31,7 @@ pub(super) struct SecretQuery {
     access_key: Option<String>,
 }
 
-/// Key pair to import. It has no `Debug`, so that it is never printed.
+/// Key pair to import. Deliberately does not implement `Debug`, so it is never printed.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct ImportedPair {
@@ -89,7 +89,7 @@ async fn answer(
 }
 
 /// Parses the key pair in the body, which is JSON or a form. `None` means that the body is empty.
-/// Parse errors omit the details, because these could contain the secret.
+/// Parse errors omit the details, which could leak the secret.
 async fn given(head: &request::Parts, body: Body) -> Result<Option<KeyPair>, Failure> {
     let body =
         Limited::new(body, MAX_BYTES).collect().await.map_err(|_| Failure::too_large())?.to_bytes();
@@ -97,7 +97,7 @@ async fn given(head: &request::Parts, body: Body) -> Result<Option<KeyPair>, Fai
         return Ok(None);
     }
     if !is_body_of(&head.headers, &body) {
-        return Err(Failure::argument("x-amz-content-sha256 is not the hash of the body"));
+        return Err(Failure::argument("x-amz-content-sha256 does not match the body"));
     }
     let kind = head
         .headers
@@ -131,7 +131,7 @@ fn form(body: &[u8]) -> Option<ImportedPair> {
             "secret_key" => &mut secret_key,
             _ => return None,
         };
-        // Refuse a repeated field, because it is unclear which value is meant.
+        // Reject duplicate fields as ambiguous.
         if slot.replace(value).is_some() {
             return None;
         }

@@ -1,4 +1,4 @@
-//! The live processes of the cluster.
+//! Lists the cluster's live processes.
 
 use std::sync::Arc;
 

@@ -18,8 +18,8 @@ pub(super) struct TokenRequest {
     renewer: Option<String>,
     /// Maximum lifetime of the token in seconds, including renewals.
     max_lifetime: Option<String>,
-    /// Account to act in; `None` means the requester's own. Only administrators can name another
-    /// one.
+    /// Account to operate on, by default the caller's own. Only administrators can specify a
+    /// different account.
     account: Option<String>,
 }
 

@@ -1,4 +1,4 @@
-//! Tests with three members in one process, with real logs and tables on disk.
+//! Tests that run three members in one process, using real on-disk logs and tables.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -51,14 +51,14 @@ impl Core for Words {
     }
 }
 
-/// Network between the processes: one part for Raft messages, one for `Formation` calls.
+/// Simulated network, with separate transports for Raft messages and `Formation` calls.
 #[derive(Clone, Default)]
 struct Network {
     raft: LocalNetwork,
     services: Arc<RwLock<BTreeMap<Endpoint, Arc<dyn Service>>>>,
     /// Processes whose `Formation` calls are dropped.
     silenced: Arc<RwLock<BTreeSet<Endpoint>>>,
-    /// Number of completed calls of `membership`.
+    /// Number of completed `membership` calls.
     answered: Arc<AtomicUsize>,
 }
 
@@ -236,7 +236,7 @@ impl Process {
     }
 }
 
-/// Three members of a founded group.
+/// A fully formed three-member group.
 struct Cluster {
     folder: TempDir,
     network: Network,
@@ -388,7 +388,7 @@ async fn a_member_whose_join_was_interrupted_votes_after_its_next_start() {
     let stored = Membership { member: id, founding: None, has_begun_log: None };
     std::fs::write(cluster.data(3).join("member"), encode(&stored)).expect("stored");
 
-    // Recreate the state that an interrupted join leaves: a learner, and two voters.
+    // Recreate the state left by an interrupted join: one learner and two voters.
     cluster.network.silenced.write().insert(at(3));
     cluster.begin(3, false).await;
     let joining = Arc::clone(&cluster.members[&3].forming);

@@ -1,4 +1,4 @@
-//! Tests of a log's memory use and of its thread.
+//! Tests for the log's memory usage and flusher thread.
 
 use super::*;
 
@@ -38,7 +38,7 @@ fn a_start_takes_memory_and_disk_space_for_live_entries_alone() {
     let kept = segments(&dir).len();
     assert!(kept <= 8, "{kept} segments for at most 10,000 live entries");
 
-    // Use a separate process, in which no other test uses memory.
+    // Run in a separate process, so that other tests do not skew the memory measurement.
     let mut again = std::process::Command::new(std::env::current_exe().expect("this test"));
     let name = "wal::tests::resources::a_start_takes_memory_and_disk_space_for_live_entries_alone";
     let output =

@@ -1,4 +1,4 @@
-//! Tests the conversion of a form to a PUT request, and the response to the form.
+//! Tests form-to-PUT conversion and the success response.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! The `LifecycleConfiguration` document, in its current and its older form
+//! The `LifecycleConfiguration` document, in both its current and legacy forms
 //! (<https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketLifecycleConfiguration.html>).
 
 use bucket_config::LifecycleConfiguration;
@@ -91,8 +91,9 @@ fn parse_status(text: &str) -> Option<bool> {
     }
 }
 
-/// Reads a `Filter`. It may contain only one condition; several must be in an `And`. An empty
-/// prefix is also allowed alongside a condition: it matches every key, and some clients send it.
+/// Reads a `Filter`. It may contain only one condition; multiple conditions must be wrapped in an
+/// `And`. An empty prefix is also allowed alongside a condition: it matches every key, and some
+/// clients send it.
 fn read_filter(xml: &mut XmlReader<'_>) -> Result<RuleFilter, S3Error> {
     let mut filter = RuleFilter::default();
     while let Some(name) = xml.child()? {
@@ -226,7 +227,7 @@ fn read_abort(xml: &mut XmlReader<'_>) -> Result<u32, S3Error> {
     Ok(required(days)?)
 }
 
-/// Parses a time or a date. A date stands for the start of that day (UTC).
+/// Parses a timestamp or a bare date. A date stands for the start of that day (UTC).
 fn date(text: &str) -> Result<Timestamp, MalformedXml> {
     let text = text.trim();
     parse_iso8601(text).or_else(|| parse_iso8601(&format!("{text}T00:00:00Z"))).ok_or(MalformedXml)

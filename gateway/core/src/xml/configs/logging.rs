@@ -15,9 +15,9 @@ use crate::xml::{MalformedXml, XmlOut, XmlReader};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LogGrantee {
     User(String),
-    /// The group of the service that delivers access logs.
+    /// The log delivery group.
     LogDelivery,
-    /// A user named by e-mail address, or another group.
+    /// A user identified by email address, or any other group.
     Other,
 }
 

@@ -1,7 +1,7 @@
-//! XML of bucket configurations, with one module per kind of document.
+//! XML encoding of bucket configurations, with one module per document type.
 //!
-//! Unknown elements are errors, because they ask for a feature that Trioxide does not have.
-//! `bucket-config` defines the meaning of the documents and their validity rules.
+//! Unknown elements are rejected, because they request unsupported features. `bucket-config`
+//! defines the documents' semantics and validation rules.
 
 mod access;
 mod cors;
@@ -26,7 +26,7 @@ use bucket_config::{Document, Invalid};
 use super::{MalformedXml, XmlOut, XmlReader};
 use crate::error::{S3Error, S3ErrorCode};
 
-/// A configuration document that has an XML form.
+/// A configuration document with an XML representation.
 pub trait ConfigXml: Document {
     /// Name of the root element.
     const ROOT: &'static str;

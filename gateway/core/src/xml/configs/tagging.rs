@@ -1,4 +1,4 @@
-//! The `Tagging` document of buckets.
+//! The bucket `Tagging` document.
 
 use bucket_config::BucketTags;
 use bucket_config::tagging::{MAX_BUCKET_TAGS, Tag};
@@ -39,7 +39,7 @@ impl ConfigXml for BucketTags {
     }
 }
 
-/// Parses the body of S3 Control's `TagResource`.
+/// Parses an S3 Control `TagResource` request body.
 pub fn parse_tag_resource(body: &[u8]) -> Result<Vec<Tag>, S3Error> {
     let mut xml = XmlReader::enter(body, "TagResourceRequest", BucketTags::MAX_ELEMENTS)?;
     let mut tags = None;
@@ -53,7 +53,7 @@ pub fn parse_tag_resource(body: &[u8]) -> Result<Vec<Tag>, S3Error> {
     Ok(required(tags)?)
 }
 
-/// Writes the response of S3 Control's `ListTagsForResource`.
+/// Writes an S3 Control `ListTagsForResource` response.
 pub fn tags_for_resource(tags: &BucketTags) -> String {
     XmlOut::with_root("ListTagsForResourceResult", |out| {
         out.element("Tags", |out| {
@@ -64,7 +64,7 @@ pub fn tags_for_resource(tags: &BucketTags) -> String {
     })
 }
 
-/// Reads the content of the element that contains the tags.
+/// Reads the children of the tag set element.
 pub(in crate::xml) fn read_set(xml: &mut XmlReader<'_>) -> Result<Vec<Tag>, MalformedXml> {
     let mut tags = Vec::new();
     while let Some(name) = xml.child()? {

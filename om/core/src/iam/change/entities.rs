@@ -48,7 +48,7 @@ impl ChangeContext<'_> {
             if !is_same && find::user(self.tables(), &self.account.id, &new)?.is_some() {
                 return Err(taken("User", &new));
             }
-            // The rows of the user's access keys contain the user name, so update them, too.
+            // Access key rows store the user name, so update them too.
             for access_key in self.keys_of(name)? {
                 let key_row: Option<AccessKeyRow> =
                     rows::get(self.tables(), ACCESS_KEYS, access_key.0.as_bytes())?;
@@ -288,7 +288,7 @@ impl ChangeContext<'_> {
         Ok(IamValue::empty())
     }
 
-    /// Checks that the policy of a permissions boundary exists, and returns its ARN in the original
+    /// Checks that the permissions boundary policy exists, and returns its ARN in the original
     /// case.
     fn boundary(&self, arn: Option<String>) -> ApplyResult<Option<String>, IamError> {
         match arn {

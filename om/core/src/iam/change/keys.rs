@@ -1,4 +1,4 @@
-//! Changes to the access keys of users and of accounts.
+//! Changes to user and root access keys.
 
 use types::{IamError, IamErrorCode, IamValue};
 

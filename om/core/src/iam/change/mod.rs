@@ -38,7 +38,7 @@ pub enum Holder {
     Account,
 }
 
-/// A resource that has tags.
+/// A taggable resource.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub enum Tagged {
     #[n(0)]
@@ -109,7 +109,7 @@ pub enum IamChange {
         new: NewEntity,
         #[n(1)]
         trust: String,
-        /// Maximum duration of a session in seconds.
+        /// Maximum session duration in seconds.
         #[n(2)]
         max_session: u32,
     },
@@ -234,8 +234,8 @@ pub enum IamChange {
         #[n(1)]
         thumbprints: Vec<String>,
     },
-    /// Creates the access key that the configuration contains for a user. It replaces a key from an
-    /// earlier configuration. A revoked key stays revoked.
+    /// Creates a user's configured access key, replacing any key from an earlier configuration. A
+    /// revoked key stays revoked.
     #[n(30)]
     EnsureKey {
         #[n(0)]
@@ -368,7 +368,7 @@ impl ChangeContext<'_> {
         rows::put(self.tables, ROLES, &named(&self.account.id, &row.name), row);
     }
 
-    /// Changes the policies of a holder. If `change` fails, nothing is written.
+    /// Updates a holder's policies. If `change` fails, nothing is written.
     fn with_permissions(
         &mut self,
         holder: &Holder,

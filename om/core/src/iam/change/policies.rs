@@ -41,7 +41,7 @@ fn no_version(version: &str) -> ApplyError<IamError> {
     ))
 }
 
-/// Returns a version of a policy by its id, such as `v3`.
+/// Looks up a policy version by id, such as `v3`.
 pub(in crate::iam) fn find_version<'r>(
     row: &'r ManagedPolicyRow,
     version: &str,

@@ -36,7 +36,7 @@ impl ChangeContext<'_> {
     }
 
     pub(super) fn delete_provider(&mut self, arn: &str) -> ApplyResult<IamValue, IamError> {
-        // IAM accepts the deletion of a provider that does not exist.
+        // In IAM, deleting a nonexistent provider succeeds.
         if let Some(url) = self.provider_url(arn) {
             self.tables.delete(OIDC_PROVIDERS, &named(&self.account.id, &url));
         }

@@ -9,7 +9,7 @@ use proptest::sample::Index;
 
 use super::*;
 
-/// Keys with their blocks. The key of a directory ends in a slash and has no block.
+/// Maps keys to blocks. Directory keys end in a slash and have no block.
 type Keys = BTreeMap<String, Option<u64>>;
 
 #[derive(Debug, Clone)]

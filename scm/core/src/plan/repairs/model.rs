@@ -24,7 +24,7 @@ enum Event {
     Return(u64),
     /// The leader plans repairs, and the datanodes carry them out.
     Pass,
-    /// The given number of minutes passes.
+    /// Time advances by this many minutes.
     Wait(u64),
 }
 
@@ -45,7 +45,7 @@ struct Model {
     world: World,
     underway: PendingRepairs,
     container: ContainerId,
-    /// For each replica, by datanode: whether each of its blocks is intact.
+    /// Per-block integrity flags for each replica, keyed by datanode.
     replicas: BTreeMap<u64, [bool; BLOCKS]>,
     dead: BTreeSet<u64>,
 }

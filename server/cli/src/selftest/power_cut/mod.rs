@@ -19,17 +19,17 @@ use super::report::Finding;
 use super::show;
 
 const TOPIC: &str = "power failure";
-/// Minimum time between two numbers on the screen.
+/// Minimum interval between printed record numbers.
 const SHOW_EVERY: Duration = Duration::from_millis(20);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum PowerCut {
     NotTested,
-    /// Another check has found a problem, so the answer would not matter.
+    /// Another check has found a problem, so the result would not matter.
     Skipped,
     /// The test timed out before the power was cut.
     DidNotHappen,
-    /// All records are there, but the machine has not restarted since they were written.
+    /// All records are present, but the machine has not restarted since they were written.
     NoRestart,
     /// All records up to `last` are present, but the user has not supplied `--last-seen`.
     Unconfirmed {
@@ -109,7 +109,7 @@ impl PowerCut {
             ),
             Self::NoRecords => Finding::problem(
                 TOPIC,
-                "this directory has no records of a test",
+                "this directory has no test records",
                 "Check whether it is the right directory, and whether its disk is mounted. If so, \
                  and if no earlier run has shown the result, the disk has lost synced data.",
             ),
@@ -120,7 +120,7 @@ impl PowerCut {
     }
 }
 
-/// Decides whether the disk has all records that were acknowledged.
+/// Determines whether every acknowledged record survived.
 fn evaluate(found: &StoredRecords, boot: u64, last_seen: Option<u64>) -> PowerCut {
     let last = |numbers: &BTreeSet<u64>| numbers.last().copied().unwrap_or(0);
     let highest = last(&found.log).max(last(&found.data));

@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 const PAGE: usize = 4096;
 const LOG_SLOTS: u64 = 1024;
 const FILE_SLOTS: u64 = 256;
-/// Number of files that are kept, including the current one.
+/// Number of files to retain, including the current one.
 const FILES: u64 = 4;
 /// Number of most recent records that are guaranteed to be in both kinds of file.
 pub(super) const KEPT: u64 = (FILES - 1) * FILE_SLOTS;
@@ -27,7 +27,7 @@ pub(super) const KEPT: u64 = (FILES - 1) * FILE_SLOTS;
 const TEST: &str = "test";
 const LOG: &str = "log";
 
-/// Writes records one after another.
+/// Writes records sequentially.
 #[derive(Debug)]
 pub(super) struct Recorder {
     folder: PathBuf,
@@ -108,7 +108,7 @@ fn encode(salt: u64, number: u64) -> Vec<u8> {
 /// Records that were found on the disk.
 #[derive(Debug, Clone, Default)]
 pub(super) struct StoredRecords {
-    /// Kernel boot id at the time that the records were written.
+    /// Kernel boot id under which the records were written.
     pub(super) boot: u64,
     pub(super) log: BTreeSet<u64>,
     pub(super) data: BTreeSet<u64>,
@@ -136,7 +136,7 @@ pub(super) fn read(folder: &Path) -> io::Result<Option<StoredRecords>> {
     Ok(Some(found))
 }
 
-/// Returns the numbers of the intact records that are in the right place.
+/// Returns the sequence numbers of the records that are intact and in the correct slot.
 fn numbers(path: &Path, salt: u64, slots: u64) -> io::Result<BTreeSet<u64>> {
     let bytes = fs::read(path)?;
     let number = |(slot, page): (usize, &[u8])| {
