@@ -54,6 +54,16 @@ pub fn crc32c_data(bytes_per_checksum: u32, checksums: &[u32]) -> ChecksumData {
 pub fn combine(checksums: &[u32], chunk: usize, length: u64, count: usize) -> Vec<u32> {
     let last = length.saturating_sub((chunk * checksums.len().saturating_sub(1)) as u64) as usize;
     let size = |at: usize| if at + 1 == checksums.len() { last } else { chunk };
+    // Appending a chunk multiplies the checksum by a factor that depends only on the chunk's size.
+    // `crc32c_combine` computes this factor in every call, which takes longer than reading a chunk.
+    let factor = crc32c::crc32c_combine(ONE, 0, chunk);
+    let append = |sum: u32, next: u32, size: usize| {
+        if size == chunk {
+            multiply(sum, factor) ^ next
+        } else {
+            crc32c::crc32c_combine(sum, next, size)
+        }
+    };
     let numbered: Vec<(usize, u32)> = checksums.iter().copied().enumerate().collect();
     numbered
         .chunks(count.max(1))
@@ -61,10 +71,26 @@ pub fn combine(checksums: &[u32], chunk: usize, length: u64, count: usize) -> Ve
             group
                 .iter()
                 .copied()
-                .reduce(|(_, sum), (at, next)| (at, crc32c::crc32c_combine(sum, next, size(at))))
+                .reduce(|(_, sum), (at, next)| (at, append(sum, next, size(at))))
                 .map_or(0, |(_, sum)| sum)
         })
         .collect()
+}
+
+/// The polynomial 1. A CRC32C stores the lowest power in its highest bit.
+const ONE: u32 = 1 << 31;
+
+/// Multiplies two polynomials modulo the polynomial of CRC32C.
+fn multiply(left: u32, mut right: u32) -> u32 {
+    const POLYNOMIAL: u32 = 0x82f6_3b78;
+    let mut product = 0;
+    for power in 0..u32::BITS {
+        if left & (ONE >> power) != 0 {
+            product ^= right;
+        }
+        right = (right >> 1) ^ ((right & 1) * POLYNOMIAL);
+    }
+    product
 }
 
 #[cfg(test)]

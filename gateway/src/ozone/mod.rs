@@ -41,7 +41,7 @@ use tracing::warn;
 
 use crate::context::Shared;
 use crate::front::{ConnectionSlot, ConnectionTable, Source};
-use data::BlockTokens;
+use data::{BlockTokens, ReadAhead};
 use writes::OpenFiles;
 
 /// Pause after a failed accept.
@@ -81,6 +81,7 @@ pub(crate) struct FrontEnd {
     data_port: u16,
     files: OpenFiles,
     tokens: BlockTokens,
+    read_ahead: ReadAhead,
 }
 
 /// Accepts the next connection. Returns `None` when shutdown starts.
@@ -129,6 +130,7 @@ pub(crate) async fn serve(
         data_port: port(&listeners.data),
         files: OpenFiles::default(),
         tokens: BlockTokens::new(shared.entropy.as_ref()),
+        read_ahead: ReadAhead::default(),
         shared,
         config,
     });

@@ -5,6 +5,7 @@
 //! each request. The token says which object they may access, and on whose behalf.
 
 mod paced_response;
+mod read_ahead;
 mod reads;
 mod server;
 mod service;
@@ -20,6 +21,7 @@ use types::{BucketPath, ObjectKey};
 use super::FrontEnd;
 use super::call::Command;
 use super::identity::Caller;
+pub(super) use read_ahead::ReadAhead;
 pub(super) use server::serve;
 pub(super) use tokens::BlockTokens;
 use tokens::{Grant, ReadGrant};

@@ -1,5 +1,7 @@
 //! Reads from *visible blocks*: the virtual blocks that the gateway presents to Ozone clients.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use datanode_api::CHUNK_BYTES;
 use gateway_core::range::RangeRequest;
@@ -11,6 +13,7 @@ use ozone_core::messages::datanode::{
 };
 use types::ObjectId;
 
+use super::read_ahead::Position;
 use super::tokens::{Grant, ReadGrant};
 use super::{READ_BLOCK, service::Failure};
 use crate::data::{ObjectSource, ReadObject};
@@ -22,6 +25,8 @@ const CHUNK: u64 = 4 << 20;
 /// Number of bytes that each checksum covers. Clients read at least this many bytes at a time, so a
 /// larger number makes large reads cheaper and small ones more expensive.
 const BYTES_PER_CHECKSUM: u32 = 1 << 20;
+/// Size of the requests with which Hadoop's client streams a file.
+const PART: u64 = BYTES_PER_CHECKSUM as u64;
 
 /// The part of an object that one visible block contains.
 struct Block<'a> {
@@ -112,9 +117,52 @@ impl Command<'_> {
         }
         let data = match chunk.length {
             0 => Bytes::new(),
+            PART => self.read_part(grant, id, block.start + chunk.offset).await?,
             length => self.read(&block, block.start + chunk.offset, length).await?,
         };
+        metrics::counter!("gateway_read_bytes_total").increment(chunk.length);
         Ok(ChunkRead { block: id, chunk, data: Some(data), buffers: None })
+    }
+
+    /// Reads [`PART`] bytes. If the client reads sequentially, also starts to read the next part.
+    async fn read_part(
+        &self,
+        grant: &Grant,
+        id: DatanodeBlockId,
+        first: u64,
+    ) -> Result<Bytes, Failure> {
+        let (block, ahead) = (Block::new(grant, id)?, &self.front.read_ahead);
+        let access_key = grant.access_key.0.clone();
+        let position = Position { access_key, object: grant.object, offset: first };
+        let expected = ahead.take(&position);
+        let next = Position { offset: first + PART, ..position };
+        let Some(expected) = expected else {
+            ahead.remember(next);
+            return self.read(&block, first, PART).await;
+        };
+        if next.offset + PART <= block.start + block.length {
+            self.read_ahead(grant.clone(), id, next);
+        }
+        match expected.bytes().await {
+            Some(data) => Ok(data),
+            None => self.read(&block, first, PART).await,
+        }
+    }
+
+    /// Starts to read a part, if the gateway has memory to spare. Errors are ignored, because the
+    /// client's own request then repeats the read.
+    fn read_ahead(&self, grant: Grant, id: DatanodeBlockId, position: Position) {
+        let (front, caller, first) = (Arc::clone(self.front), self.caller.clone(), position.offset);
+        self.front.read_ahead.start(position, async move {
+            // Let the response to the current request go first.
+            tokio::task::yield_now().await;
+            let command = Command::new(&front, &caller);
+            let (pool, user) = (&front.shared.response_memory, command.cx.memory_user());
+            let memory =
+                pool.try_reserve_spare(&user, BYTES_PER_CHECKSUM as usize, &Arc::default())?;
+            let block = Block::new(&grant, id).ok()?;
+            command.read(&block, first, PART).await.ok().map(|data| memory.keep(data))
+        });
     }
 
     /// Asks the OM where part of the object is stored. This also checks that the client may read
@@ -144,9 +192,7 @@ impl Command<'_> {
         let source = ObjectSource { bucket: bucket.clone(), key: key.clone(), version: None };
         let range = range.map_err(unreadable)?;
         let mut reader = ReadObject::new(&self.cx, source, located, Some(range));
-        let data = reader.whole().await.map_err(unreadable)?;
-        metrics::counter!("gateway_read_bytes_total").increment(length);
-        Ok(data)
+        reader.whole().await.map_err(unreadable)
     }
 }
 
