@@ -2,6 +2,7 @@
 released clients never send. A message is a dictionary that maps field numbers to values."""
 
 import base64
+import os
 import socket
 import struct
 import subprocess
@@ -12,6 +13,7 @@ SEND = "/hadoop.hdds.datanode.XceiverClientProtocolService/send"
 CREATE_VOLUME, INFO_VOLUME = 11, 14
 CREATE_BUCKET, INFO_BUCKET, SET_BUCKET_PROPERTY, LIST_BUCKETS = 21, 22, 23, 25
 CREATE_KEY, COMMIT_KEY, ALLOCATE_BLOCK, DELETE_KEYS, SERVICE_LIST = 31, 36, 37, 38, 51
+RENAME_KEY, DELETE_KEY, GET_FILE_STATUS = 33, 34, 70
 CREATE_FILE, LOOKUP_FILE, GET_ACL = 72, 73, 78
 # Datanode commands, each with the number of its request field.
 PUT_BLOCK, READ_CHUNK, WRITE_CHUNK = (6, 12), (10, 16), (12, 17)
@@ -70,9 +72,13 @@ def decode(data):
 
 
 class Om:
-    """A connection to the command port, by a user without a token."""
+    """A connection to the command port, by a user without a token.
 
-    def __init__(self, address, user):
+    A connection with the `client_id` of an earlier one repeats the call ids of that connection.
+    """
+
+    def __init__(self, address, user, client_id=None):
+        self.client_id = client_id or os.urandom(16)
         host, port = address.split(":")
         self.socket = socket.create_connection((host, int(port)), timeout=30)
         self.socket.sendall(b"hrpc\x09\0\0")
@@ -81,7 +87,7 @@ class Om:
         self.calls = 0
 
     def _send(self, call_id, *messages):
-        header = {1: 2, 2: 0, 3: call_id, 4: b"0" * 16}
+        header = {1: 2, 2: 0, 3: call_id, 4: self.client_id}
         frame = b"".join(with_length(encode(message)) for message in (header, *messages))
         self.socket.sendall(struct.pack(">I", len(frame)) + frame)
 

@@ -3,6 +3,7 @@ Also tests `trioxide fs`."""
 
 import json
 import os
+import pty
 import re
 import socket
 import subprocess
@@ -18,12 +19,15 @@ from harness.ozone_messages import (
     CREATE_FILE,
     CREATE_KEY,
     CREATE_VOLUME,
+    DELETE_KEY,
     DELETE_KEYS,
     GET_ACL,
+    GET_FILE_STATUS,
     INFO_BUCKET,
     INFO_VOLUME,
     LIST_BUCKETS,
     PUT_BLOCK,
+    RENAME_KEY,
     SERVICE_LIST,
     SET_BUCKET_PROPERTY,
     Om,
@@ -34,10 +38,12 @@ from harness.ozone_messages import (
     request_unread_chunks,
 )
 from harness.server import BOB, ROOT_KEYS, OzoneServer, free_port, wait_until
-from support import body_of
-from test_changes import ask, snapshot
+from support import body_of, keys_in
+from test_changes import ask, follow, snapshot
+from test_quotas import used
 
 OK, SUCCESS, BUCKET_NOT_FOUND, PARTIAL_DELETE, NOT_SUPPORTED, QUOTA_ERROR = 1, 1, 8, 62, 64, 67
+KEY_NOT_FOUND, FILE_NOT_FOUND, DIRECTORY_NOT_FOUND = 12, 44, 45
 MIB = 1 << 20
 
 
@@ -106,6 +112,61 @@ def test_a_commit_whose_response_was_lost_can_be_repeated(ozone, om, store, plac
     assert file.write(0, 0, b"hello") == SUCCESS
     assert [file.commit(5), file.commit(5)] == [OK, OK]
     assert body_of(store, place, "file") == b"hello"
+
+
+def test_a_gateway_recognizes_commands_that_were_executed_before_it_started(ozone, om, store, place):
+    closed, lost = (OpenFile(om, ozone.data_port, place, "file") for _ in range(2))
+    assert closed.write(0, 0, b"hello") == SUCCESS and closed.commit(5) == OK
+    for key in ("old/file", "deleted/file", "replaced"):
+        store.put_object(Bucket=place, Key=key, Body=b"x")
+
+    def change(om):
+        bucket = {1: "s3v", 2: place}
+        return [om.call(RENAME_KEY, {1: bucket | {3: "old"}, 2: "new"})[0],
+                om.call(DELETE_KEY, {1: bucket | {3: "deleted", 17: 1}})[0],
+                om.call(DELETE_KEY, {1: bucket | {3: "replaced"}})[0]]
+    first = Om(ozone.rpc, "root")
+    assert change(first) == [OK, OK, OK]
+    store.put_object(Bucket=place, Key="replaced", Body=b"y")
+    ozone.kill()
+    ozone.start().wait_ready()
+    closed.om = lost.om = Om(ozone.rpc, "root", first.client_id)
+    assert change(closed.om) == [OK, OK, OK]
+    assert (closed.commit(5), lost.commit()) == (OK, KEY_NOT_FOUND)
+    assert keys_in(store.list_objects_v2(Bucket=place)) == ["file", "new/", "new/file", "replaced"]
+    assert change(Om(ozone.rpc, "root")) == [KEY_NOT_FOUND, KEY_NOT_FOUND, OK]
+
+
+def test_a_late_chunk_does_not_end_up_in_the_next_block(ozone, om, store, place):
+    file = OpenFile(om, ozone.data_port, place, "file")
+    assert (file.allocate(), file.write(1, 0, b"one")) == (OK, SUCCESS)
+    late = file.write(0, 0, b"one")
+    assert (file.write(1, 3, b"two"), file.commit(0, 6)) == (SUCCESS, OK)
+    assert body_of(store, place, "file") == b"onetwo"
+    assert late not in (None, SUCCESS)
+
+
+def test_a_file_cannot_be_closed_after_its_directory_was_deleted(ozone, om, store, place):
+    first, second = (OpenFile(om, ozone.data_port, place, f"job/task/{name}") for name in "ab")
+    assert keys_in(store.list_objects_v2(Bucket=place)) == ["job/", "job/task/"]
+    assert om.call(DELETE_KEY, {1: {1: "s3v", 2: place, 3: "job", 17: 1}})[0] == OK
+    assert first.commit() == DIRECTORY_NOT_FOUND
+    assert keys_in(store.list_objects_v2(Bucket=place)) == []
+    # The next job uses the same names.
+    assert OpenFile(om, ozone.data_port, place, "job/task/c").commit() == OK
+    assert second.commit() == DIRECTORY_NOT_FOUND
+    assert keys_in(store.list_objects_v2(Bucket=place)) == ["job/", "job/task/", "job/task/c"]
+
+
+def test_the_longest_path_can_be_a_file(ozone, om, place):
+    key = "x" * 1024
+    assert om.call(GET_FILE_STATUS, {1: {1: "s3v", 2: place, 3: key}})[0] == FILE_NOT_FOUND
+    assert OpenFile(om, ozone.data_port, place, key).commit() == OK
+
+
+def test_an_unknown_command_is_refused_with_a_status(om):
+    assert om.call(999, {})[0] == NOT_SUPPORTED
+    assert om.call(INFO_VOLUME, {1: "s3v"})[0] == OK
 
 
 def test_responses_that_a_client_does_not_accept_take_little_memory(ozone, om, store, place):
@@ -231,6 +292,41 @@ def test_many_keys_are_deleted_with_one_log_entry(ozone, om, store):
     assert len(deletions) == 3 and len(set(deletions)) == 1, changes
 
 
+def test_a_follower_sees_renamed_and_deleted_directories(ozone, om, store, place):
+    store.put_object(Bucket=place, Key="old/before", Body=b"x")
+    index, copy = snapshot(ozone)
+    for key in ("old/sub/a", "old/sub/deep/b", "old/c"):
+        store.put_object(Bucket=place, Key=key, Body=b"x")
+    assert om.call(RENAME_KEY, {1: {1: "s3v", 2: place, 3: "old"}, 2: "new"})[0] == OK
+    assert om.call(DELETE_KEY, {1: {1: "s3v", 2: place, 3: "new/sub", 17: 1}})[0] == OK
+    wait_until(lambda: used(ozone, f"s3v/{place}") == (2, 3), 30, "the directory is purged")
+    follow(ozone, copy, index)
+    assert copy == snapshot(ozone)[1]
+
+
+def test_the_usage_equals_a_full_count_after_a_crash(ozone, om, store, place):
+    written = []
+
+    def write_until_the_crash():
+        while True:
+            number = len(written)
+            key = f"{number % 3}/{number % 5}/{number % 2}"
+            written.append(store.put_object(Bucket=place, Key=key, Body=bytes(number)))
+
+    with ThreadPoolExecutor(4) as pool:
+        for _ in range(4):
+            pool.submit(write_until_the_crash)
+        try:
+            wait_until(lambda: len(written) > 100, 60, "files are written and replaced")
+            assert om.call(DELETE_KEY, {1: {1: "s3v", 2: place, 3: "0", 17: 1}})[0] == OK
+        finally:
+            ozone.kill()
+    ozone.start().wait_ready()
+    sizes = [entry["Size"] for entry in store.list_objects_v2(Bucket=place)["Contents"]]
+    counted = sum(sizes), len(sizes)
+    wait_until(lambda: used(ozone, f"s3v/{place}") == counted, 60, f"the usage is {counted}")
+
+
 def test_only_administrators_see_all_services(ozone, om):
     def kinds(om):
         status, found = om.call(SERVICE_LIST, {}, read=decode_all)
@@ -330,6 +426,37 @@ def test_trioxide_fs_renames_and_deletes_large_directories_in_flat_buckets(ozone
     assert listed() == [*(key.replace("old", "new") for key in keys), "older"]
     fs("rm", "--recursive", f"{root}/new")
     assert listed() == ["older"]
+
+
+@pytest.mark.parametrize("target, path", [("new", "new"), ("archive", "archive/old")])
+def test_trioxide_fs_finishes_an_interrupted_move(ozone, store, fs, target, path):
+    bucket = new_name()
+    store.create_bucket(Bucket=bucket)
+    for key in ("archive/", "old/a", "old/b", "old/c"):
+        store.put_object(Bucket=bucket, Key=key, Body=b"")
+    # The policy stops the move at the second file.
+    everything = {"Effect": "Allow", "Principal": {"AWS": BOB.account}, "Action": "s3:*",
+                  "Resource": [f"arn:aws:s3:::{bucket}", f"arn:aws:s3:::{bucket}/*"]}
+    stop = everything | {"Effect": "Deny", "Resource": f"arn:aws:s3:::{bucket}/old/b"}
+    store.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": [everything, stop]}))
+    move = "mv", *(f"ofs://{ozone.rpc}/s3v/{bucket}/{name}" for name in ("old", target))
+    fs(*move, keys=keys_of(BOB), code=1)
+    assert keys_in(store.list_objects_v2(Bucket=bucket, Prefix="old/")) == ["old/b", "old/c"]
+    fs(*move)
+    moved = [f"{path}/{name}" for name in "abc"]
+    assert keys_in(store.list_objects_v2(Bucket=bucket)) == ["archive/", *moved]
+
+
+def test_trioxide_fs_shows_its_progress_in_a_terminal(ozone, place, tmp_path):
+    file, url = tmp_path / "file", f"ofs://{ozone.rpc}/s3v/{place}/file"
+    file.write_bytes(bytes(5 * MIB))
+    env = environment(ozone.endpoint, ROOT_KEYS) | {"TERM": "xterm"}
+    for words in (("put", file, url), ("get", url, file)):
+        screen, terminal = pty.openpty()
+        subprocess.run([ozone.binary, "fs", *words], env=env, stderr=terminal, check=True)
+        os.close(terminal)
+        assert b"/5.00 MiB" in os.read(screen, 4096)
+        os.close(screen)
 
 
 def test_trioxide_fs_finds_clusters_by_name_and_uses_the_next_gateway(ozone, om, fs, tmp_path):

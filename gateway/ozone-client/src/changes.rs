@@ -2,7 +2,10 @@
 //!
 //! In a bucket with directories, a single command renames or deletes a whole directory. A flat
 //! bucket stores only keys, so the client renames or deletes every key in the directory. If the
-//! client is interrupted, some keys remain.
+//! client is interrupted, some keys remain, and the same command finishes the work.
+//!
+//! After an interrupted move, the target exists, so a second move would put the remaining keys one
+//! level deeper. An empty file in the new directory therefore marks the move as unfinished.
 
 use ozone_core::messages::files::{DeleteKeys, KeyArgs, KeyNames, KeyRequest, ListKeys, RenameKey};
 use ozone_core::messages::namespace::{BucketLayout, BucketName as NamedBucket};
@@ -28,6 +31,9 @@ impl OzoneClient {
         if source == target || self.has_directories(bucket).await? {
             return self.rename_key(bucket, source.as_str(), target.as_str()).await;
         }
+        if let Some(target) = self.unfinished_move(bucket, source, target).await? {
+            return self.finish_move(bucket, source, &target).await;
+        }
         let is_directory = self.status(bucket, source).await?.is_directory;
         let target = self.new_path(bucket, source, target).await?;
         if target == *source {
@@ -36,11 +42,48 @@ impl OzoneClient {
         if !is_directory {
             return self.rename_key(bucket, source.as_str(), target.as_str()).await;
         }
-        let (from, to) = (source.directory_prefix(), target.directory_prefix());
-        if to.starts_with(&from) {
+        if target.directory_prefix().starts_with(&source.directory_prefix()) {
             let text = "a directory cannot be moved into itself";
             return Err(ClientError::status(Status::KeyRenameError, text));
         }
+        if let Some(marker) = marker(source, &target) {
+            match self.write::<ClientError>(bucket, &marker, true, |_| Ok(None)).await {
+                // A move needs no space, so it must also work in a full bucket.
+                Err(ClientError::Status { status: Status::QuotaExceeded, .. }) => {}
+                outcome => outcome?,
+            }
+        }
+        self.finish_move(bucket, source, &target).await
+    }
+
+    /// Returns the new path of the directory `source` if its move to `target` was interrupted.
+    async fn unfinished_move(
+        &mut self,
+        bucket: (&VolumeName, &BucketName),
+        source: &FilePath,
+        target: &FilePath,
+    ) -> Result<Option<FilePath>, ClientError> {
+        if self.find(bucket, source).await?.is_some_and(|entry| !entry.is_directory) {
+            return Ok(None);
+        }
+        for path in [Some(target.clone()), target.child(source.name()).ok()].into_iter().flatten() {
+            if let Some(marker) = marker(source, &path)
+                && self.find(bucket, &marker).await?.is_some()
+            {
+                return Ok(Some(path));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Moves all keys of the directory `source` to its new path, and deletes the marker.
+    async fn finish_move(
+        &mut self,
+        bucket: (&VolumeName, &BucketName),
+        source: &FilePath,
+        target: &FilePath,
+    ) -> Result<(), ClientError> {
+        let (from, to) = (source.directory_prefix(), target.directory_prefix());
         let mut last = String::new();
         loop {
             let keys = self.keys(bucket, &from, last).await?;
@@ -53,9 +96,11 @@ impl OzoneClient {
                     outcome => outcome?,
                 }
             }
-            let Some(key) = keys.into_iter().last() else { return Ok(()) };
+            let Some(key) = keys.into_iter().last() else { break };
             last = key;
         }
+        let Some(marker) = marker(source, target) else { return Ok(()) };
+        self.delete_keys(bucket, vec![marker.as_str().to_owned()]).await
     }
 
     /// Returns the new path of `source` after a move to `target` in a flat bucket. Fails if the new
@@ -210,4 +255,11 @@ impl OzoneClient {
             _ => Err(ClientError::Unexpected),
         }
     }
+}
+
+/// Returns the path of the file that marks an unfinished move, or `None` if it would be too long.
+/// Hadoop's jobs ignore files whose names begin with an underscore.
+fn marker(source: &FilePath, target: &FilePath) -> Option<FilePath> {
+    let paths = format!("{}:{}", source.as_str(), target.as_str());
+    target.child(&format!("_MOVING_{:08x}", crc_fast::crc32_iscsi(paths.as_bytes()))).ok()
 }

@@ -78,6 +78,11 @@ pub struct OzoneClient {
     connection: Option<(Connection, Instant)>,
     /// Index in `oms` of the OM in use.
     current: usize,
+    /// Random id of this client. By this id and the number of a call, the cluster recognizes a
+    /// command that is repeated after a failover.
+    id: Bytes,
+    /// Number of the current call.
+    call: u32,
     datanodes: BTreeMap<String, Datanode>,
 }
 
@@ -99,6 +104,8 @@ impl OzoneClient {
         Self {
             oms,
             credentials,
+            id: Bytes::copy_from_slice(&random().to_be_bytes()),
+            call: 0,
             random: Box::new(random),
             tls,
             connection: None,
@@ -120,6 +127,7 @@ impl OzoneClient {
             version: Some(3),
             body: Some(body),
         };
+        self.call += 1;
         let mut last = ClientError::Unreachable("no OM is configured".into());
         for _ in 0..self.oms.len() {
             match self.try_to_send(&request).await {
@@ -140,10 +148,11 @@ impl OzoneClient {
             Some((connection, _)) => connection,
             None => {
                 let address = self.oms.get(self.current).cloned().unwrap_or_default();
-                Connection::open(&address, &self.credentials, (self.random)()).await?
+                Connection::open(&address, &self.credentials, self.id.clone(), (self.random)())
+                    .await?
             }
         };
-        let response = connection.call(request).await?;
+        let response = connection.call(self.call, request).await?;
         self.connection = Some((connection, Instant::now()));
         Ok(response)
     }

@@ -60,7 +60,6 @@ impl Credentials {
 pub(crate) struct Connection {
     stream: TcpStream,
     client_id: Bytes,
-    next: u32,
 }
 
 impl Connection {
@@ -68,6 +67,7 @@ impl Connection {
     pub(crate) async fn open(
         address: &str,
         credentials: &Credentials,
+        client_id: Bytes,
         random: u128,
     ) -> Result<Self, ClientError> {
         let connecting = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await;
@@ -75,8 +75,7 @@ impl Connection {
             .map_err(|_| ClientError::Unreachable(format!("{address} does not respond")))?
             .map_err(|error| ClientError::Unreachable(format!("{address}: {error}")))?;
         stream.set_nodelay(true)?;
-        let client_id = Bytes::copy_from_slice(&random.to_be_bytes());
-        let mut connection = Self { stream, client_id, next: 0 };
+        let mut connection = Self { stream, client_id };
         timeout(CALL_TIMEOUT, connection.log_in(credentials, random))
             .await
             .map_err(|_| ClientError::Unreachable(format!("{address} does not respond")))??;
@@ -108,10 +107,10 @@ impl Connection {
 
     pub(crate) async fn call(
         &mut self,
+        id: u32,
         request: &om::Request,
     ) -> Result<om::Response, ClientError> {
-        self.next += 1;
-        let frame = call(self.next, &self.client_id, om::PROTOCOL, om::METHOD, request);
+        let frame = call(id, &self.client_id, om::PROTOCOL, om::METHOD, request);
         let answered = timeout(CALL_TIMEOUT, async {
             self.stream.write_all(&frame).await?;
             self.response().await
@@ -119,7 +118,7 @@ impl Connection {
         let (header, answer) = answered
             .await
             .map_err(|_| ClientError::Unreachable("the OM does not respond".into()))??;
-        if header.call_id != self.next {
+        if header.call_id != id {
             return Err(ClientError::Unexpected);
         }
         om::Response::decode(answer).map_err(|_| ClientError::Unexpected)

@@ -114,6 +114,7 @@ pub(crate) async fn write_log_object(
         },
         condition: WriteCondition::Always,
         lock: None,
+        parent: None,
     };
     match shared.om.commit_key(call(), commit).await {
         Ok(_) => Ok(()),

@@ -100,6 +100,7 @@ impl Operation for PutObject {
             attributes: std::mem::take(&mut self.attributes),
             condition: self.condition.clone(),
             lock: self.lock,
+            parent: None,
         };
         let committed = commit_key(cx, commit).await?;
         let encryption = ResponseEncryption::new(

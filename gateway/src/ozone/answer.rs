@@ -26,37 +26,39 @@ impl FrontEnd {
         self: &Arc<Self>,
         caller: &Caller,
         request: Request,
+        stable_id: Option<u128>,
     ) -> Result<Response, String> {
         let Request { command, trace_id, body, .. } = request;
         let kind = Kind::try_from(command).unwrap_or(Kind::Unknown);
-        let running = Command::new(self, caller);
+        let running = match (&body, stable_id) {
+            (Some(RequestBody::RenameKey(_) | RequestBody::DeleteKey(_)), Some(id)) => {
+                Command::with_id(self, caller, id)
+            }
+            _ => Command::new(self, caller),
+        };
         let began = self.shared.clock.now();
         let names = body.as_ref().map(Names::from_body).unwrap_or_default();
         let outcome = match body {
             Some(body) if kind != Kind::Unknown => running.run(kind, body).await,
             _ => Err(Refusal::not_supported(&format!("command {command}"))),
         };
-        let can_repeat = outcome.as_ref().is_err_and(|refusal| refusal.can_repeat);
-        let response = self.finish(&running, command, names, began, outcome);
-        if can_repeat && !is_repeated_in_safe_mode(kind) {
-            return Err(response.message.unwrap_or_default());
-        }
+        let response = self.finish(&running, command, names, began, outcome)?;
         Ok(Response { trace_id, ..response })
     }
 
-    /// Refuses a command that has not been decoded.
+    /// Refuses a command that has not been decoded. Returns the same as [`Self::answer`].
     pub(super) fn refuse(
         self: &Arc<Self>,
         caller: &Caller,
         command: i32,
         refusal: Refusal,
-    ) -> Response {
+    ) -> Result<Response, String> {
         let running = Command::new(self, caller);
         let began = self.shared.clock.now();
         self.finish(&running, command, Names::default(), began, Err(refusal))
     }
 
-    /// Returns the response to a command, and records the command in the audit log.
+    /// Returns the response or exception for a command, and records the command in the audit log.
     fn finish(
         &self,
         running: &Command<'_>,
@@ -64,8 +66,9 @@ impl FrontEnd {
         names: Names,
         began: Timestamp,
         outcome: Result<ResponseBody, Refusal>,
-    ) -> Response {
+    ) -> Result<Response, String> {
         let kind = Kind::try_from(command).unwrap_or(Kind::Unknown);
+        let can_repeat = outcome.as_ref().is_err_and(|refusal| refusal.can_repeat);
         let (status, message, body) = match outcome {
             Ok(ResponseBody::DeleteKeys(deleted)) if deleted.status == Some(false) => {
                 (Status::PartialDelete, None, Some(ResponseBody::DeleteKeys(deleted)))
@@ -88,8 +91,11 @@ impl FrontEnd {
             "status" => status.as_str()
         )
         .increment(1);
+        if can_repeat && !is_repeated_in_safe_mode(kind) {
+            return Err(message.unwrap_or_default());
+        }
         let status = status as i32;
-        Response { command, trace_id: None, success: Some(success), message, status, body }
+        Ok(Response { command, trace_id: None, success: Some(success), message, status, body })
     }
 
     fn audit(

@@ -3,13 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use aws_lc_rs::digest::{Context, SHA256};
 use axum::body::Body;
 use om_api::{
     BlockSelection, BucketInfo, BucketLayout, BucketPurpose, BucketRejected, GetBucket, LookupKey,
     LookupPurpose, LookupRejected, ObjectRead, RequestContext,
 };
+use ozone_core::hadoop_rpc::Call;
 use ozone_core::names::{parse_bucket, parse_volume};
-use rpc::CallError;
+use rpc::{CallContext, CallError};
 use types::{BucketPath, ObjectId, ObjectKey, RequestId};
 
 use super::FrontEnd;
@@ -29,8 +31,12 @@ pub(super) struct Command<'a> {
 
 impl<'a> Command<'a> {
     pub(super) fn new(front: &'a Arc<FrontEnd>, caller: &'a Caller) -> Self {
+        Self::with_id(front, caller, front.shared.entropy.u128())
+    }
+
+    pub(super) fn with_id(front: &'a Arc<FrontEnd>, caller: &'a Caller, id: u128) -> Self {
         let shared = Arc::clone(&front.shared);
-        let ids = CallIds::new(shared.entropy.u128());
+        let ids = CallIds::new(id);
         let context = RequestContext {
             source: Some(caller.remote.ip()),
             region: Some(shared.config.region.name().to_owned()),
@@ -58,6 +64,12 @@ impl<'a> Command<'a> {
     /// Id of the command, which clients see in error messages.
     pub(super) fn id(&self) -> RequestId {
         self.cx.ids.request()
+    }
+
+    /// Returns the context for the only call with which this command changes something. Its id
+    /// does not depend on the number of earlier calls; see [`stable_id`].
+    pub(super) fn only_change(&self) -> CallContext {
+        CallContext::local(self.id(), self.cx.shared.config.om_timeout)
     }
 
     /// Looks up a bucket. Every command needs the bucket's layout, which determines how paths map
@@ -115,6 +127,24 @@ impl<'a> Command<'a> {
             Err(error) => Err(failed(&error)),
         }
     }
+}
+
+/// Returns an id that is the same for every attempt of a call, on every gateway. `None` if the
+/// client does not identify itself.
+///
+/// A client repeats a call if a gateway dies before it responds. The OM recognizes the id, and
+/// returns the first outcome instead of renaming or deleting again.
+pub(super) fn stable_id(caller: &Caller, call: &Call) -> Option<u128> {
+    if call.client_id.is_empty() {
+        return None;
+    }
+    let mut digest = Context::new(&SHA256);
+    digest.update(&call.id.to_be_bytes());
+    for part in [caller.access_key.0.as_bytes(), &call.client_id[..], &call.request[..]] {
+        digest.update(&(part.len() as u64).to_be_bytes());
+        digest.update(part);
+    }
+    digest.finish().as_ref().first_chunk::<16>().copied().map(u128::from_be_bytes)
 }
 
 pub(super) struct Bucket {

@@ -22,6 +22,7 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::time::timeout;
 use tracing::debug;
 
+use super::call::stable_id;
 use super::identity::{Caller, Refused};
 use super::refusal::Refusal;
 use super::{FrontEnd, accept};
@@ -262,7 +263,7 @@ async fn reserve_for_fields(
     let memory = pool.reserve(memory_user, needed - reserved, &pace);
     timeout(limit, memory).await.map(Some).map_err(|_| {
         let text = "the gateway has too little free memory for this request; retry later";
-        Refusal::new(om::Status::ScmInSafeMode, text)
+        Refusal::busy(text)
     })
 }
 
@@ -313,16 +314,18 @@ async fn answer(
     if call.method.method != om::METHOD {
         return refuse(Exception::NoSuchMethod, "the OM has no such method");
     }
+    let respond = |outcome: Result<om::Response, String>| match outcome {
+        Ok(response) => success(id, &call.client_id, &response),
+        Err(message) => refuse(Exception::LeaderNotReady, &message),
+    };
     if let Some(refusal) = refusal {
         let om::CommandNumber { command } =
             om::CommandNumber::decode(call.request).unwrap_or_default();
-        return success(id, &call.client_id, &front.refuse(caller, command, refusal));
+        return respond(front.refuse(caller, command, refusal));
     }
+    let stable_id = stable_id(caller, &call);
     match om::Request::decode(call.request) {
-        Ok(request) => match front.answer(caller, request).await {
-            Ok(response) => success(id, &call.client_id, &response),
-            Err(message) => refuse(Exception::LeaderNotReady, &message),
-        },
+        Ok(request) => respond(front.answer(caller, request, stable_id).await),
         Err(error) => refuse(Exception::NoSuchMethod, &format!("invalid request: {error}")),
     }
 }
@@ -370,7 +373,8 @@ mod tests {
         assert!(next.as_mut().now_or_never().is_none());
         let (fields, limit) = (4 * MIB / FIELD_BYTES, Duration::from_millis(20));
         let refused = reserve_for_fields(&pool, &user(1), 2 * MIB, fields, limit).await;
-        assert_eq!(refused.expect_err("no memory").status, om::Status::ScmInSafeMode);
+        let refusal = refused.expect_err("no memory");
+        assert_eq!((refusal.status, refusal.can_repeat), (om::Status::ScmInSafeMode, true));
         assert!(next.as_mut().now_or_never().is_none(), "the frame is still in memory");
         drop(frame);
         assert!(next.now_or_never().is_some());

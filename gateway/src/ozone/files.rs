@@ -16,11 +16,12 @@ use ozone_core::messages::namespace::Empty;
 use ozone_core::messages::om::Status;
 use ozone_core::names::FilePath;
 use rpc::CallError;
-use types::{ETag, ObjectKey, Replication, Timestamp};
+use types::{ETag, ObjectId, ObjectKey, Replication, Timestamp};
 
 use super::call::{Bucket, Command, refused};
 use super::data::READ_BLOCK;
-use super::refusal::{Refusal, commit_refused, failed, open_refused};
+use super::keys::parse_key;
+use super::refusal::{Refusal, commit_refused, failed, open_refused, parent_gone};
 
 /// The entry at a path.
 #[derive(Debug)]
@@ -46,12 +47,12 @@ impl Command<'_> {
         path: &FilePath,
         wanted: BlockSelection,
     ) -> Result<Option<PathTarget>, Refusal> {
-        let (Some(file), Some(directory)) = (path.file_key(), path.directory_key()) else {
-            return Ok(Some(PathTarget::Root));
-        };
+        let Some(file) = path.file_key() else { return Ok(Some(PathTarget::Root)) };
         if let Some(read) = self.look_up(&bucket.path, &file, wanted, None).await? {
             return Ok(Some(PathTarget::File(Box::new(read))));
         }
+        // The longest paths leave no room for the slash of a directory.
+        let Some(directory) = path.directory_key() else { return Ok(None) };
         let own = self.look_up(&bucket.path, &directory, BlockSelection::None, None).await?;
         if let Some(read) = own {
             return Ok(Some(PathTarget::Directory(Some(Box::new(read.info)))));
@@ -202,7 +203,7 @@ impl Command<'_> {
             Some(PathTarget::Root | PathTarget::Directory(_)) => return Err(exists()),
             None => {}
         }
-        let Some(key) = path.directory_key() else { return Err(exists()) };
+        let key = parse_key(&path.directory_prefix())?;
         if !bucket.has_directories() {
             self.check_parents(&bucket, &path, is_file).await?;
         }
@@ -237,6 +238,61 @@ impl Command<'_> {
         Ok(())
     }
 
+    /// Returns the id of a new file's directory, and creates the directory if it is missing.
+    ///
+    /// The commit requires this directory. Otherwise, a task that outlives its job would restore
+    /// the job's deleted output directory, or add a file to the output of the next job.
+    pub(super) async fn prepare_parent(
+        &self,
+        bucket: &Bucket,
+        key: &ObjectKey,
+    ) -> Result<Option<ObjectId>, Refusal> {
+        if !bucket.has_directories() {
+            return Ok(None);
+        }
+        let parent = FilePath::parse(key.as_str())?.parent();
+        let Some(parent) = parent.and_then(|path| path.directory_key()) else { return Ok(None) };
+        match self.find_or_create_directory(bucket, &parent).await {
+            // A policy can allow a file but not its directory. The commit then creates the
+            // directory, as it does for S3.
+            Err(refusal) if refusal.status == Status::PermissionDenied => Ok(None),
+            outcome => outcome.map(Some),
+        }
+    }
+
+    async fn find_or_create_directory(
+        &self,
+        bucket: &Bucket,
+        key: &ObjectKey,
+    ) -> Result<ObjectId, Refusal> {
+        if let Some(id) = self.object_id(bucket, key).await? {
+            return Ok(id);
+        }
+        match self.put_empty(bucket, key.clone()).await {
+            // Another client has created it in the meantime.
+            Err(refusal) if refusal.status == Status::FileAlreadyExists => {}
+            outcome => outcome?,
+        }
+        self.object_id(bucket, key).await?.ok_or_else(parent_gone)
+    }
+
+    /// Returns whether the file is the result of this session. An object has the id of the session
+    /// that wrote it, so every gateway can recognize a repeated commit.
+    pub(super) async fn is_committed(&self, args: &KeyArgs, session: u64) -> Result<bool, Refusal> {
+        let bucket = self.bucket(&args.volume, &args.bucket).await?;
+        let found = self.object_id(&bucket, &parse_key(&args.key)?).await?;
+        Ok(found == Some(ObjectId(session)))
+    }
+
+    async fn object_id(
+        &self,
+        bucket: &Bucket,
+        key: &ObjectKey,
+    ) -> Result<Option<ObjectId>, Refusal> {
+        let found = self.look_up(&bucket.path, key, BlockSelection::None, None).await?;
+        Ok(found.map(|read| read.info.object))
+    }
+
     /// Creates an empty object, which must not exist yet.
     async fn put_empty(&self, bucket: &Bucket, key: ObjectKey) -> Result<(), Refusal> {
         let open = OpenKey {
@@ -262,6 +318,7 @@ impl Command<'_> {
             attributes: ObjectAttributes::default(),
             condition: WriteCondition::IfAbsent,
             lock: None,
+            parent: None,
         };
         self.cx.om().commit_key(self.cx.call(), commit).await.map_err(commit_refused)?;
         Ok(())

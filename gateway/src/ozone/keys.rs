@@ -67,7 +67,14 @@ impl Command<'_> {
         }
         let (source, target) = (FilePath::parse(&args.key)?, FilePath::parse(&to)?);
         let found = self.find(&bucket, &source, BlockSelection::None).await?;
-        let found = found.ok_or_else(|| no_such_key(&args.key))?;
+        let Some(found) = found else {
+            // Only the OM knows whether an earlier attempt of this call has moved the source.
+            let target = if target.is_root() { target.child(source.name())? } else { target };
+            return match source.file_key().zip(target.file_key()) {
+                Some((from, to)) if from != to => self.rename_key(&bucket, from, to).await,
+                _ => Err(no_such_key(&args.key)),
+            };
+        };
         if source == target {
             return Ok(Empty {});
         }
@@ -121,7 +128,7 @@ impl Command<'_> {
             conditions: ReadConditions::default(),
             token: None,
         };
-        match self.cx.om().rename_key(self.cx.call(), request).await {
+        match self.cx.om().rename_key(self.only_change(), request).await {
             Ok(_) => Ok(Empty {}),
             Err(CallError::Rejected(rejection)) => Err(match rejection {
                 RenameRejected::Bucket(why) => refused(why, &bucket.path),
@@ -150,7 +157,7 @@ impl Command<'_> {
     async fn delete(&self, bucket: &Bucket, name: &str, recursive: bool) -> Result<(), Refusal> {
         let deletion = KeyDeletion { recursive, ..self.deletion(bucket, name).await? };
         let request = DeleteKey { by: self.cx.by(), bucket: bucket.path.clone(), deletion };
-        match self.cx.om().delete_key(self.cx.call(), request).await {
+        match self.cx.om().delete_key(self.only_change(), request).await {
             Ok(_) => Ok(()),
             Err(CallError::Rejected(rejection)) => Err(not_deleted(bucket, name, rejection)),
             Err(error) => Err(failed(&error)),
@@ -162,9 +169,10 @@ impl Command<'_> {
         let key = if bucket.has_directories() {
             let path = FilePath::parse(name)?;
             match self.find(bucket, &path, BlockSelection::None).await? {
-                Some(PathTarget::File(_)) => path.file_key(),
+                // Only the OM knows whether an earlier attempt has deleted a missing key.
+                Some(PathTarget::File(_)) | None => path.file_key(),
                 Some(PathTarget::Directory(_)) => path.directory_key(),
-                Some(PathTarget::Root) | None => None,
+                Some(PathTarget::Root) => None,
             }
         } else {
             Some(parse_key(name)?)

@@ -26,6 +26,11 @@ impl Refusal {
         Self { status, message: message.into(), can_repeat: false }
     }
 
+    /// Returns a refusal that makes the client repeat the command after a pause.
+    pub(super) fn busy(message: &str) -> Self {
+        Self { can_repeat: true, ..Self::new(Status::ScmInSafeMode, message) }
+    }
+
     pub(super) fn not_supported(what: &str) -> Self {
         Self::new(Status::NotSupportedOperation, format!("{what} is not supported"))
     }
@@ -70,10 +75,7 @@ pub(super) fn failed<R: Debug + std::fmt::Display>(error: &CallError<R>) -> Refu
         CallError::Rejected(rejection) => {
             Refusal::new(Status::InvalidRequest, rejection.to_string())
         }
-        CallError::NotApplied(NotApplied::Busy) => Refusal {
-            can_repeat: true,
-            ..Refusal::new(Status::ScmInSafeMode, "the cluster is busy")
-        },
+        CallError::NotApplied(NotApplied::Busy) => Refusal::busy("the cluster is busy"),
         CallError::NotApplied(why) => {
             warn!(%why, "a call for an Ozone client failed and had no effect");
             let text = "the cluster is temporarily unavailable";
@@ -97,6 +99,11 @@ pub(super) fn conflict(conflict: PathConflict) -> Refusal {
         PathConflict::IntoItself | PathConflict::ParentMissing => Status::KeyRenameError,
     };
     Refusal::new(status, conflict.to_string())
+}
+
+pub(super) fn parent_gone() -> Refusal {
+    let text = "the file's directory was deleted or renamed while the file was open";
+    Refusal::new(Status::DirectoryNotFound, text)
 }
 
 pub(super) fn open_refused(error: CallError<OpenKeyRejected>) -> Refusal {
@@ -130,6 +137,7 @@ pub(super) fn commit_refused(error: CallError<CommitRejected>) -> Refusal {
     let message = rejection.to_string();
     match rejection {
         CommitRejected::Bucket(BucketRejected::Denied(why)) => denied(why),
+        CommitRejected::Path(PathConflict::ParentMissing) => parent_gone(),
         CommitRejected::Path(path) => conflict(path),
         CommitRejected::Bucket(BucketRejected::NoSuchBucket) => {
             Refusal::new(Status::BucketNotFound, message)

@@ -20,7 +20,7 @@ use futures_util::{Stream, StreamExt, stream};
 use gateway_core::S3ErrorCode;
 use om_api::{
     AbandonKey, AccessKeyId, BlockSelection, CommitKey as OmCommit, CommittedBlock,
-    ObjectAttributes, OpenKey, OpenedKey, WriteCondition,
+    ObjectAttributes, OpenKey, OpenedKey, WriteCondition, WriteSession,
 };
 use ozone_core::messages::common::KeyValue;
 use ozone_core::messages::files::{
@@ -36,7 +36,7 @@ use rpc::CallError;
 use runtime::Shutdown;
 use tokio::sync::Notify;
 use tracing::debug;
-use types::{BucketPath, ETag, Md5, ObjectKey};
+use types::{BucketPath, ETag, Md5, ObjectId, ObjectKey};
 
 use super::FrontEnd;
 use super::call::{Bucket, Command};
@@ -85,6 +85,8 @@ pub(super) struct OpenFile {
     bucket: BucketPath,
     key: ObjectKey,
     condition: WriteCondition,
+    /// Directory that must still exist at the commit.
+    parent: Option<ObjectId>,
     used: Mutex<Instant>,
     /// Time after which the file is abandoned if it receives no requests.
     max_idle: Duration,
@@ -180,7 +182,8 @@ pub(super) async fn close_idle(front: &FrontEnd, shutdown: &Shutdown) {
     });
     let close = move |(session, file): (u64, Arc<OpenFile>)| async move {
         if front.files.remove_idle(session) {
-            abandon(&front.shared, &file).await;
+            let session = file.state.lock().await.opened.session.clone();
+            abandon(&front.shared, session).await;
         } else {
             file.release_memory().await;
         }
@@ -197,8 +200,7 @@ async fn close_all<F, C: Future<Output = ()>>(
     sweeps.flat_map(stream::iter).for_each_concurrent(MAX_CLOSING, close).await;
 }
 
-async fn abandon(shared: &Shared, file: &OpenFile) {
-    let session = file.state.lock().await.opened.session.clone();
+async fn abandon(shared: &Shared, session: WriteSession) {
     let ids = CallIds::new(shared.entropy.u128());
     let cx = rpc::CallContext::local(ids.next(), shared.config.om_timeout);
     // If this fails, the session expires, which frees the blocks too.
@@ -241,6 +243,10 @@ impl OpenFile {
             if chunk_end <= end {
                 // The client has sent this chunk before.
                 return Ok(());
+            }
+            if block + 1 < state.blocks.len() {
+                // The client has given up on this block. Its late chunks must not reach the next.
+                return Err(WriteError::Order);
             }
             if offset == end {
                 let written = state.append(cx, self, data).await;
@@ -466,6 +472,11 @@ impl Command<'_> {
             appends_to: None,
         };
         let mut opened = self.cx.om().open_key(self.cx.call(), open).await.map_err(open_refused)?;
+        let parent = self.prepare_parent(bucket, &key).await;
+        if parent.is_err() {
+            abandon(&self.cx.shared, opened.session.clone()).await;
+        }
+        let parent = parent?;
         let sealing = Sealing::new(opened.encryption.take(), None)?;
         let session = opened.session.object.0;
         // The OM drops the session after this time, even if the file is in use.
@@ -484,6 +495,7 @@ impl Command<'_> {
             bucket: bucket.path.clone(),
             key: key.clone(),
             condition,
+            parent,
             used: Mutex::new(Instant::now()),
             max_idle,
             state: tokio::sync::Mutex::new(state),
@@ -535,8 +547,18 @@ impl Command<'_> {
         if self.front.files.committed.get(&session).as_ref() == Some(&self.caller.access_key) {
             return Ok(Empty {});
         }
+        match self.commit_open_file(&args, session).await {
+            // After a lost response, the client usually repeats the commit on another gateway.
+            Err(refusal) if refusal.status == Status::KeyNotFound => {
+                self.is_committed(&args, session).await?.then_some(Empty {}).ok_or(refusal)
+            }
+            outcome => outcome,
+        }
+    }
+
+    async fn commit_open_file(&self, args: &KeyArgs, session: u64) -> Result<Empty, Refusal> {
         let file = self.open_file(session)?;
-        let attributes = ObjectAttributes { metadata: metadata(&args)?, ..Default::default() };
+        let attributes = ObjectAttributes { metadata: metadata(args)?, ..Default::default() };
         let lengths: Vec<(usize, u64)> = args
             .locations
             .iter()
@@ -568,6 +590,7 @@ impl Command<'_> {
             attributes,
             condition: file.condition.clone(),
             lock: None,
+            parent: file.parent,
         };
         drop(state);
         let committed = self.cx.om().commit_key(self.cx.call(), commit).await;

@@ -110,6 +110,7 @@ impl Namespace {
             now: self.now(),
             lock: None,
             acl: None,
+            parent: None,
         }
     }
 

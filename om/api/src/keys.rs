@@ -185,6 +185,10 @@ pub struct CommitKey {
     pub condition: WriteCondition,
     #[n(9)]
     pub lock: Option<ObjectLock>,
+    /// Id that the key's parent directory must have, in a file system bucket. `None` accepts any
+    /// directory, and creates it if it is missing.
+    #[n(10)]
+    pub parent: Option<ObjectId>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]

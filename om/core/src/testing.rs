@@ -266,6 +266,7 @@ impl Namespace {
             now: self.now(),
             lock: None,
             acl: None,
+            parent: None,
         }
     }
 

@@ -387,6 +387,7 @@ impl OmService {
             acl: written.acl,
             origin,
             replace_limit,
+            parent: request.parent,
         };
         let committed =
             self.log.propose(proposal_id(&cx, Kind::Commit), command, cx.deadline).await;

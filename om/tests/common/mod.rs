@@ -322,6 +322,7 @@ pub(crate) fn commit(
         attributes: ObjectAttributes::default(),
         condition: WriteCondition::Always,
         lock: None,
+        parent: None,
     }
 }
 

@@ -27,7 +27,8 @@ pub enum PathConflict {
     #[n(4)]
     #[error("a directory cannot be moved into itself")]
     IntoItself,
-    /// The parent of the destination directory does not exist.
+    /// The parent directory of a directory's new name does not exist, or the parent that a commit
+    /// requires has been deleted or renamed.
     #[n(5)]
     #[error("the parent directory of the new name does not exist")]
     ParentMissing,

@@ -78,6 +78,7 @@ impl CopyObject {
             ),
             condition: self.condition,
             lock: self.lock,
+            parent: None,
         };
         let committed = commit_key(cx, commit).await?;
         let encryption = ResponseEncryption::new(

@@ -4,7 +4,7 @@ use minicbor::{Decode, Encode};
 use om_types::{CommittedBlock, PathConflict, QuotaExceeded, WriteCondition};
 use tables::WriteTables;
 use types::sealed::plain_length;
-use types::{Acl, ETag, LogIndex, ObjectKey, ObjectLock, Precondition, Timestamp};
+use types::{Acl, ETag, LogIndex, ObjectId, ObjectKey, ObjectLock, Precondition, Timestamp};
 
 use super::ApplyResult;
 use super::new_object::NewObject;
@@ -61,6 +61,10 @@ pub struct CommitKey {
     /// `None` allows the commit to replace any object.
     #[n(13)]
     pub replace_limit: Option<ReplaceLimit>,
+    /// Id that the key's parent directory must have, in a file system bucket. `None` accepts any
+    /// directory, and creates it if it is missing.
+    #[n(14)]
+    pub parent: Option<ObjectId>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
@@ -116,6 +120,9 @@ impl CommitKey {
             return Err(CommitKeyRejected::ForeignObject.into());
         }
         let (encryption, size) = encryption_and_size(session, sorted.stored)?;
+        if let Some(parent) = self.parent {
+            paths::check_parent(tables, bucket.id, &self.key, parent)?;
+        }
         paths::check(tables, bucket.id, &self.key, size)?;
         let replaced = namespace::current(tables, bucket.id, &self.key)?;
         self.condition.check(replaced.as_ref().map(|row| &row.head.etag))?;

@@ -171,6 +171,19 @@ pub fn check(
     if is_there { Err(ApplyError::Rejected(conflict)) } else { Ok(()) }
 }
 
+/// Checks that the key's parent is the directory with this id. A directory that was deleted and
+/// created again has another id.
+pub(crate) fn check_parent(
+    tables: &dyn ReadTables,
+    bucket: BucketId,
+    key: &ObjectKey,
+    parent: ObjectId,
+) -> ApplyResult<(), PathConflict> {
+    let Above { directory, rest } = above(tables, bucket, key)?;
+    let is_parent = directory == parent && split_directory(rest).is_none();
+    if is_parent { Ok(()) } else { Err(ApplyError::Rejected(PathConflict::ParentMissing)) }
+}
+
 /// Checks whether an object can be renamed to `key`. A directory moves with everything in it, so
 /// its new key must be unused and the new parent directory must exist.
 pub(crate) fn check_rename(

@@ -101,6 +101,27 @@ fn changed_rows(om: &mut Namespace, step: impl FnOnce(&mut Namespace)) -> usize 
 }
 
 #[test]
+fn a_commit_can_require_the_directory_in_which_the_file_was_opened() {
+    let (mut om, bucket) = file_system();
+    write(&mut om, bucket, "a/", None).expect("a new directory");
+    let parent = Some(om.current(bucket, "a/").expect("it was created").head.object);
+    let commit = |om: &mut Namespace, block: u64| {
+        let session = om.open(bucket, [block]);
+        let commit = crate::CommitKey { parent, ..om.commit_of(session, "a/file", [(block, 10)]) };
+        om.apply(commit).map(drop)
+    };
+    let missing = Err(CommitKeyRejected::Path(PathConflict::ParentMissing));
+    assert_eq!(commit(&mut om, 1), Ok(()));
+    om.apply(rename(bucket, "a/", "b/")).expect("the name is free");
+    assert_eq!(commit(&mut om, 2), missing);
+    write(&mut om, bucket, "a/", None).expect("another directory with the old name");
+    assert_eq!(commit(&mut om, 3), missing);
+    assert_eq!(all(&om, bucket), ["a/", "b/", "b/file"]);
+    assert_eq!(om.deleted_blocks(), [2, 3]);
+    om.check();
+}
+
+#[test]
 fn writing_an_object_creates_the_directories_above_it() {
     let (mut om, bucket) = file_system();
     write(&mut om, bucket, "a/b/c.txt", Some(1)).expect("a new path");

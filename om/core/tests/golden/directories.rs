@@ -36,3 +36,11 @@ pub(super) fn commands() -> Vec<Command> {
         update(VersionChange::Modified(NOW)),
     ]
 }
+
+/// Returns a copy of a commit that requires a parent directory. `None` for other commands.
+pub(super) fn with_parent(command: &Command) -> Option<Command> {
+    let mut command = command.clone();
+    let Command::CommitKey(commit) = &mut command else { return None };
+    commit.parent = Some(types::ObjectId(9));
+    Some(command)
+}

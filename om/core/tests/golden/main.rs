@@ -67,6 +67,7 @@ fn commands() -> Vec<Command> {
             now: NOW,
             lock: None,
             acl: None,
+            parent: None,
         }
         .into(),
         DeleteKey {
@@ -351,6 +352,7 @@ fn commands() -> Vec<Command> {
             now: NOW,
             lock: None,
             acl: Some(acl()),
+            parent: None,
         }
         .into(),
         CopyKey {
@@ -539,6 +541,7 @@ fn all_commands() -> Vec<Command> {
     all.extend(identities::commands());
     all.extend(limited(&all));
     all.extend(directories::commands());
+    all.extend(all.iter().find_map(directories::with_parent));
     all
 }
 

@@ -618,6 +618,7 @@ impl Model {
             now: real.now(),
             lock: None,
             acl: None,
+            parent: None,
         };
         let outcome = real.apply(commit);
         assert_eq!(outcome.is_ok(), is_good && fits, "{outcome:?}");
