@@ -42,7 +42,7 @@ use tracing::warn;
 
 use crate::context::Shared;
 use crate::front::{ConnectionSlot, ConnectionTable, Source};
-use data::BlockTokens;
+use data::{BlockTokens, ReadAhead};
 use writes::OpenFiles;
 
 /// Backoff after a failed accept.
@@ -82,6 +82,7 @@ pub(crate) struct FrontEnd {
     data_port: u16,
     files: OpenFiles,
     tokens: BlockTokens,
+    read_ahead: ReadAhead,
 }
 
 /// Accepts the next connection. Returns `None` when shutdown starts.
@@ -130,6 +131,7 @@ pub(crate) async fn serve(
         data_port: port(&listeners.data),
         files: OpenFiles::default(),
         tokens: BlockTokens::new(shared.entropy.as_ref()),
+        read_ahead: ReadAhead::default(),
         shared,
         config,
     });
