@@ -58,7 +58,7 @@ pub enum LostData {
     /// Refuses to use the disk. Use this policy if the datanode holds the only copy of the data,
     /// which an operator may still be able to recover.
     Refuse,
-    /// Uses the disk with the data that is left. The SCM restores the lost replicas from other
+    /// Keeps using the disk and its remaining data. The SCM restores the lost replicas from other
     /// datanodes.
     Replace,
 }

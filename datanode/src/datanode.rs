@@ -108,8 +108,8 @@ impl Datanode {
         self.0.store.owner().ok().flatten()
     }
 
-    /// Returns whether this datanode has the keys to verify block tokens, and can thus serve
-    /// blocks.
+    /// Returns whether this datanode has received the token verification keys that it needs to
+    /// serve blocks.
     pub fn is_ready(&self) -> bool {
         self.0.tokens.has_keys()
     }

@@ -220,8 +220,7 @@ async fn answer(datanode: Arc<Datanode>, peer: Peer, request: Request<Incoming>)
     }
 }
 
-/// Returns this datanode as a [`Replica`]. The methods of [`BlockAccess`] take the replica to call
-/// as an argument.
+/// Returns this datanode as a [`Replica`], for use as the target of [`BlockAccess`] calls.
 fn here(datanode: &Datanode) -> Replica {
     let id = datanode.identity().map_or(types::DatanodeId(0), |(_, id)| id);
     Replica { datanode: id, endpoint: datanode.config().data_endpoint.clone() }

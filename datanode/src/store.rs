@@ -144,7 +144,7 @@ impl Store {
         Ok(made)
     }
 
-    /// Adds a fully copied container. `adopt` puts its file and its rows in place.
+    /// Registers a fully copied container. The `adopt` callback installs its file and index rows.
     pub(crate) fn adopt(
         &self,
         container: ContainerId,
@@ -175,8 +175,8 @@ impl Store {
         disk.contain("a flush", || flush(disk, |id| self.get(id), group))
     }
 
-    /// Removes a replica's file and rows. The file is renamed first. If the process then crashes,
-    /// the new name tells the next start to complete the removal.
+    /// Removes a replica's file and rows. The file is renamed first, so that startup can recognize
+    /// and finish a removal interrupted by a crash.
     pub(crate) fn delete(&self, container: ContainerId) -> Result<(), DiskError> {
         let _one_at_a_time = self.creating.lock();
         self.get(container).map_or(Ok(()), |found| self.remove(&found))
@@ -237,8 +237,8 @@ impl Store {
         fit.min_by_key(preference).cloned()
     }
 
-    /// Restores the ballast on disks that released it and have space for it again. Blocks the
-    /// calling thread.
+    /// Reallocates released ballast on disks that have enough free space again. Blocks the calling
+    /// thread.
     pub(crate) fn restore_ballast(&self) {
         for disk in self.disks.iter().filter(|disk| disk.failure().is_none()) {
             disk.io.ballast.restore();
@@ -294,12 +294,12 @@ fn find_disks(
     if now_known != known
         && let Err(error) = now_known.store(record)
     {
-        // Start without the record. It is needed only at the next start, and the disks must be
-        // readable even if the data directory has no space.
+        // Continue without saving the disk list. It is not needed until the next startup, and the
+        // disks must stay readable even if the data directory is full.
         warn!(
             file = %record.display(),
             %error,
-            "cannot record which disks are used, will retry at the next start"
+            "cannot save the list of known disks, will retry at the next startup"
         );
     }
     Ok(ready)
@@ -400,7 +400,7 @@ fn open_containers(
         let path = disk.container_path(container);
         if row.blocks > 0 && lost_data == LostData::Refuse {
             return Err(DiskError::Failed(format!(
-                "{} is missing; the index lists {} blocks in it",
+                "{} is missing; according to the index, it held {} blocks",
                 path.display(),
                 row.blocks
             )));

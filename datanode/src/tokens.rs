@@ -29,8 +29,7 @@ pub(crate) enum Refused {
     NotReady,
 }
 
-/// Lifetime of the tokens that this datanode creates for calls to its peers. They are used
-/// immediately.
+/// Lifetime of self-issued tokens for calls to peer datanodes. Such tokens are used immediately.
 const OWN_TOKEN_FOR: Millis = Millis(5 * 60 * 1000);
 
 impl TokenVerifier {

@@ -73,7 +73,7 @@ groups:
             Rows of the table {{ $labels.table }} break an invariant
           description: >-
             This is a bug, or an error of the memory or the disk. Report it with the lines
-            `a row breaks an invariant` of the log.
+            `a row violates an invariant` of the log.
       - alert: TrioxidePanic
         expr: >-
           increase(process_panics_total[1h]) > 0 or (process_panics_total > 0 unless

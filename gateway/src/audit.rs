@@ -42,8 +42,7 @@ pub trait AuditSink: Send + Sync + fmt::Debug {
     /// exits.
     fn flush(&self) {}
 
-    /// Describes recently lost lines to the administrator. Returns `None` if no lines have been
-    /// lost recently.
+    /// Returns a status message about recently dropped audit lines, or `None` if there were none.
     fn problem(&self) -> Option<String> {
         None
     }
@@ -408,7 +407,7 @@ mod tests {
     fn a_failed_write_loses_its_lines_and_no_later_ones() {
         let folder = tempfile::tempdir().expect("a directory");
         let path = folder.path().join("audit.json");
-        // Every write to this device fails, as on a full disk.
+        // Writes to `/dev/full` always fail, simulating a full disk.
         std::os::unix::fs::symlink("/dev/full", &path).expect("a link");
         let audit = AuditLog::file(&path).expect("a file");
         record_and_flush(&audit, &["one", "two"]);

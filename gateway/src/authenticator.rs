@@ -52,7 +52,7 @@ const REGIONS_OF_IAM: [&str; 3] = ["", "us-east-1", "aws-global"];
 /// Number of recent signature mismatches to keep for [`Authenticator::explain`]. Each takes up to
 /// 16 KiB, the maximum length of a field in an error.
 const MAX_MISMATCHES: usize = 256;
-/// Two names for a signed string: its XML element in error responses, and its label in messages.
+/// XML element name and human-readable label used to report a signed string in error responses.
 const CANONICAL_REQUEST: (&str, &str) = ("CanonicalRequest", "canonical request");
 const STRING_TO_SIGN: (&str, &str) = ("StringToSign", "string to sign");
 
@@ -324,10 +324,10 @@ impl Authenticator {
         })
     }
 
-    /// Stores the string that the gateway computed for a request whose signature did not match, so
-    /// that an administrator can compare it with the string that the client signed. The comparison
-    /// shows whether a proxy changed the host, the port or the path. The string is taken from the
-    /// error response, which omits everything that only the signer may see.
+    /// After a signature mismatch, saves the gateway's canonical request or string to sign, so that
+    /// an administrator can compare it with the client's. The comparison shows whether a proxy
+    /// changed the host, the port or the path. The string is taken from the error response, which
+    /// omits everything that only the signer may see.
     fn note_mismatch(&self, error: &S3Error, text: (&str, &str), request: RequestId) {
         self.note_mismatch_with_cause(error, text, request, None);
     }

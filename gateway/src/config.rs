@@ -38,8 +38,8 @@ pub struct Config {
     /// Maximum number of connections from one address (or one IPv6 /64 network). Trusted proxies
     /// are exempt. `None` means a quarter of `max_connections`, but at least [`MIN_PER_ADDRESS`].
     pub max_connections_per_address: Option<usize>,
-    /// Time limit for receiving the head of a request. For the first request, it starts when the
-    /// connection opens; for later ones, with the first byte of the head.
+    /// Timeout for receiving the request line and headers. It runs from connection setup for the
+    /// first request, and from the first byte for later requests.
     pub header_timeout: Duration,
     /// Time after which an idle connection is closed. It must be longer than the idle timeout of
     /// load balancers, which is usually 60 s. Otherwise they send requests on closed connections.
@@ -86,7 +86,8 @@ impl Default for Config {
             upload_memory: 128 << 20,
             response_memory: 64 << 20,
             access_logs: AccessLogConfig::default(),
-            // Half of the block client's own defaults, because many uploads share the memory here.
+            // Use half of the block client's default limits, because many concurrent uploads share
+            // the gateway's memory.
             blocks: ClientConfig {
                 lane_bytes: 2 << 20,
                 replay_bytes: 4 << 20,

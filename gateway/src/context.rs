@@ -1,4 +1,4 @@
-//! Per-operation context: the requester, clients for the other roles, and the request body.
+//! Per-operation context: the requester, the OM and datanode clients, and the request body.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -83,9 +83,9 @@ impl Shared {
         }
     }
 
-    /// Reads part of an unsigned request, subject to the header timeout. The gateway evicts only
-    /// idle connections, so without this short timeout, unauthenticated clients could tie up all
-    /// connections.
+    /// Runs a read for a request that has not been authenticated, subject to the header timeout.
+    /// The gateway evicts only idle connections, so without this short timeout, unauthenticated
+    /// clients could tie up all connections.
     pub(crate) async fn read_unsigned<T>(
         &self,
         reading: impl Future<Output = Result<T, S3Error>>,
@@ -112,8 +112,8 @@ pub(crate) struct CallIds {
 
 impl CallIds {
     pub(crate) fn new(random: u128) -> Self {
-        // The last 24 bits of an id count the calls. A request makes a few calls per block, so even
-        // the largest possible object needs far fewer than 2^24.
+        // The low 24 bits of an id are a call counter. A request makes a few calls per block, so
+        // even the largest possible object needs far fewer than 2^24.
         Self {
             base: RequestId::from_u128(random).of_client().to_u128(),
             next: Arc::new(AtomicU64::new(1)),
@@ -233,9 +233,9 @@ impl OpContext {
 
     /// Reserves memory for an upload of this size.
     ///
-    /// If no memory is free, calls `may_write` before waiting. A waiting upload makes the pool
-    /// disconnect slow clients, and a requester without write permission must not be able to
-    /// trigger that.
+    /// If no memory is free, calls `may_write` before waiting. An upload that waits for memory
+    /// makes the pool disconnect slow clients, and a requester without write permission must not be
+    /// able to trigger that.
     pub(crate) async fn reserve_for_upload(
         &self,
         size: Option<u64>,

@@ -36,7 +36,7 @@ pub enum ListenerKind {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Endpoint {
     S3,
-    /// IAM and STS, whose clients may use the S3 endpoint.
+    /// IAM and STS, which are also served on the S3 endpoint.
     Iam,
     Website,
 }
@@ -59,14 +59,14 @@ impl Endpoint {
 /// a policy's IP allowlist.
 const UNKNOWN_CLIENT: Client = Client { address: None, is_secure: false, tls: None };
 
-/// State of one request, from its head to the end of its response.
+/// Per-request state, kept until the response has been fully sent.
 /// [`crate::layers::RequestIdLayer`] creates it.
 #[derive(Debug)]
 pub(crate) struct Exchange {
     pub(crate) shared: Arc<Shared>,
     pub(crate) endpoint: Endpoint,
     pub(crate) ids: CallIds,
-    /// The request's id as clients and logs see it.
+    /// Request id as it appears in responses and logs.
     pub(crate) request_id: String,
     pub(crate) method: Method,
     pub(crate) uri: Uri,
@@ -114,8 +114,8 @@ impl Exchange {
         self.log.lock()
     }
 
-    /// Stores the request's body for the service to take. When the service is done, this is called
-    /// again to put back the part that the service did not read.
+    /// Stores the request body for the service to take. Called again after the service finishes, to
+    /// put back the unread remainder.
     pub(crate) fn store_body(&self, body: RequestBody) {
         *self.body.lock() = Some(body);
     }
@@ -126,7 +126,7 @@ impl Exchange {
         self.body.lock().take()
     }
 
-    /// Passes the body to the one service that handles the request.
+    /// Takes the request body. Only the service that handles the request may call this.
     pub(crate) fn take_body(&self) -> RequestBody {
         self.remove_body().expect("DrainLayer stores the body, and one service takes it")
     }
@@ -150,7 +150,7 @@ impl Exchange {
         Ok(context)
     }
 
-    /// Returns the context for the operation that handles the request. It holds the body until
+    /// Creates the operation's context, which owns the request body until
     /// [`Self::finish_operation`].
     pub(crate) fn start_operation(
         &self,

@@ -1,4 +1,4 @@
-//! The gateway: its settings, access to the other roles, and the state that its requests share.
+//! The gateway: its settings, its OM and datanode clients, and the state that its requests share.
 
 use std::sync::Arc;
 
@@ -122,18 +122,18 @@ impl Gateway {
         Self { tls: Some(tls), ..self }
     }
 
-    /// Returns the endpoint that handles IAM and STS calls, for other listeners of this process.
+    /// Returns the IAM and STS endpoint, so that other listeners in this process can serve it too.
     pub fn iam(&self) -> IamEndpoint {
         self.shared.iam.clone()
     }
 
-    /// Returns the authenticator, for other listeners of this process.
+    /// Returns the authenticator, so that other listeners in this process can share it.
     pub fn authenticator(&self) -> Arc<Authenticator> {
         Arc::clone(&self.shared.authenticator)
     }
 }
 
-/// Writes the audit log to the process log.
+/// Sends audit lines to the process's regular log.
 #[derive(Debug)]
 struct LogAudit;
 

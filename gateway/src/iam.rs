@@ -150,8 +150,8 @@ impl IamEndpoint {
         let mut request =
             RequestHead::without_address(head.method.clone(), &head.uri, head.headers.clone())?;
         let hash = hex::encode(digest(&SHA256, body));
-        // Clients of these services sign the hash of the body, but usually do not send it. If they
-        // do send it, it must be correct.
+        // IAM and STS clients sign the body hash but usually omit its header. If the header is
+        // present, it must match the body.
         match request.headers.get("x-amz-content-sha256") {
             Some(said) if said.as_bytes() != hash.as_bytes() => {
                 return Err(S3Error::from(S3ErrorCode::XAmzContentSHA256Mismatch).into());

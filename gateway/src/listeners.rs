@@ -29,12 +29,11 @@ impl Gateway {
     /// Accepts connections until shutdown starts, then waits up to the drain timeout for in-flight
     /// requests.
     ///
-    /// The work runs in a task that the shutdown tracks, so
-    /// [`Shutdown::drained`](runtime::Shutdown::drained) waits for the requests even if this future
-    /// is dropped.
+    /// The server runs in a tracked task, so [`Shutdown::drained`](runtime::Shutdown::drained)
+    /// waits for the requests even if this future is dropped.
     pub fn serve(self, listener: TcpListener) -> BoxFuture<'static, std::io::Result<()>> {
-        // The body of an `async fn` would be compiled in the caller's package, and with it the
-        // HTTP stack and the Ozone front end.
+        // Return a boxed future: the body of an `async fn` would be compiled in the calling crate,
+        // along with the HTTP stack and the Ozone front end.
         Box::pin(async move {
             let served = self.shutdown.clone().spawn(self.run(listener)).await;
             served.unwrap_or_else(|ended| Err(std::io::Error::other(ended)))

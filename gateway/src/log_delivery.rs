@@ -151,8 +151,8 @@ impl Deliverer {
         }
     }
 
-    /// Packs due records into log objects, along with any other buffered records bound for the same
-    /// destinations.
+    /// Packs records that are due for delivery into log objects, along with any other buffered
+    /// records bound for the same destinations.
     fn pack(&mut self, due: Vec<LogSpan>) {
         if due.is_empty() {
             return;

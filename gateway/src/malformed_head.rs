@@ -1,6 +1,6 @@
-//! Responds to request heads that are not valid HTTP. They never reach the router, because hyper
-//! rejects them with an empty response. This module replaces that response with an S3 error that
-//! has a request id, and writes an audit line.
+//! Handles requests with a malformed request line or headers. These requests never reach the
+//! router, because hyper rejects them with an empty response. This module replaces that response
+//! with an S3 error that has a request id, and writes an audit line.
 
 use std::net::SocketAddr;
 
@@ -13,8 +13,8 @@ use crate::context::{CallIds, Shared};
 use crate::front::{MAX_HEAD_BYTES, MAX_HEADERS, Refusal};
 use crate::layers::MAX_HEADER_BYTES;
 
-/// Returns the complete response. It closes the connection, because there is no way to tell where
-/// the next request starts.
+/// Returns the raw HTTP error response. The response closes the connection, because there is no way
+/// to tell where the next request starts.
 pub(crate) fn refuse(shared: &Shared, remote: SocketAddr, refusal: Refusal<'_>) -> Vec<u8> {
     let now = shared.clock.now();
     let request_id = CallIds::new(shared.entropy.u128()).request().to_string();
@@ -55,8 +55,9 @@ pub(crate) fn refuse(shared: &Shared, remote: SocketAddr, refusal: Refusal<'_>) 
     [head.as_bytes(), body.as_bytes()].concat()
 }
 
-/// Returns the S3 error for a rejected head. hyper uses status 431 for three problems: too many
-/// bytes, too many lines, and a content length that overflows its integer type.
+/// Returns the S3 error for a request whose request line or headers hyper rejected. hyper uses
+/// status 431 for three problems: too many bytes, too many lines, and a content length that
+/// overflows its integer type.
 fn error_of(refusal: &Refusal<'_>) -> S3Error {
     let lines = refusal.head.split(|byte| *byte == b'\n').count();
     match refusal.status {
@@ -70,8 +71,8 @@ fn error_of(refusal: &Refusal<'_>) -> S3Error {
     }
 }
 
-/// Returns the method and the path of a head, or empty strings if they are missing. The client is
-/// not authenticated, so only strings that are safe to log are accepted.
+/// Extracts the method and path from the request line. Returns empty strings if they are missing.
+/// The client is not authenticated, so only strings that are safe to log are accepted.
 fn first_line(head: &[u8]) -> (String, String) {
     let line = head.split(|byte| *byte == b'\r').next().unwrap_or_default();
     let mut words = line.split(|byte| *byte == b' ');

@@ -40,7 +40,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
         let rest = match next(&shared).await {
             Ok(rest) => rest,
             Err(error) => {
-                debug!(%error, "cannot ask the OM for an object to move, will retry");
+                debug!(%error, "cannot fetch the next object to move from the OM, will retry");
                 REST_AFTER_FAILURE
             }
         };

@@ -41,7 +41,7 @@ pub(crate) trait Operation: Sized + Send {
     type Reply: Send;
 
     /// Converts the headers and the query to typed fields. If this fails, the body is not read and
-    /// no other role is called.
+    /// no RPC is made.
     fn parse(request: &S3Request) -> Result<Self, S3Error>;
 
     /// Executes the operation. This is the only step that performs I/O.

@@ -10,8 +10,8 @@ use types::BucketPath;
 /// Maximum number of cached buckets. Clients reach a gateway under only a few host names, so each
 /// volume needs only a few entries.
 const MAX_CACHED: usize = 10_000;
-/// Cache TTL. It is short, because another gateway may create the bucket in the meantime. Even so,
-/// the cache saves almost all calls to the OM for a busy client.
+/// Cache TTL. It is short, because another gateway may create the bucket in the meantime. It still
+/// eliminates almost all OM calls for a busy client.
 const CACHED_FOR: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone)]
@@ -31,8 +31,8 @@ impl Default for OwnerCache {
 }
 
 impl OwnerCache {
-    /// Returns `true` if the cache shows that the user does not own the bucket, which may not even
-    /// exist. Otherwise, the caller must ask the OM.
+    /// Returns `true` if the cache shows that the bucket is missing or owned by another user. On
+    /// `false`, the caller must ask the OM.
     pub(crate) fn belongs_to_other(
         &self,
         bucket: &BucketPath,

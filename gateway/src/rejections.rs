@@ -17,16 +17,16 @@ pub(crate) fn call_failed<R: Debug>(failure: &CallError<R>) -> S3Error {
     match failure {
         CallError::NotApplied(NotApplied::Busy) => S3ErrorCode::SlowDown.into(),
         CallError::NotApplied(why) => {
-            warn!(%why, "call to another role failed and had no effect");
+            warn!(%why, "internal RPC failed and had no effect");
             S3ErrorCode::ServiceUnavailable.into()
         }
         CallError::Unknown(why) => {
-            warn!(%why, "a call to another role failed; its outcome is unknown");
+            warn!(%why, "internal RPC failed; its outcome is unknown");
             S3ErrorCode::InternalError.into()
         }
         // Each operation maps its own rejections. A missing mapping is our fault, not the client's.
         CallError::Rejected(rejection) => {
-            warn!(?rejection, "a rejection has no corresponding S3 error");
+            warn!(?rejection, "unexpected rejection with no S3 error mapping");
             S3ErrorCode::InternalError.into()
         }
     }

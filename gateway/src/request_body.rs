@@ -15,8 +15,8 @@ use tokio::time::timeout;
 
 use crate::memory::{Pace, TooSlow};
 
-/// The connection is closed after an unsigned body longer than this, because it would otherwise
-/// retain large buffers.
+/// Maximum unsigned body size that still allows connection reuse. After a larger body, the
+/// connection is closed to free its buffers.
 const MAX_UNSIGNED: u64 = 64 << 10;
 
 pub(crate) struct RequestBody {
@@ -58,13 +58,13 @@ impl RequestBody {
         self.ended
     }
 
-    /// Returns the number of bytes still to come, if the client has declared the length.
+    /// Returns the remaining body length, if the client declared one.
     pub(crate) fn length(&self) -> Option<u64> {
         self.body.as_ref().map_or(Some(0), |body| body.lock().size_hint().exact())
     }
 
-    /// Returns the rate at which the client sends the request and receives the response. The memory
-    /// pool uses it to find slow clients.
+    /// Returns the client's transfer rate tracker, which the memory pool uses to identify slow
+    /// clients.
     pub(crate) fn pace(&self) -> &Arc<Pace> {
         &self.pace
     }

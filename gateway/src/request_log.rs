@@ -59,7 +59,7 @@ impl RequestLog {
         }
     }
 
-    /// Records how much of the body has been read to process the request, and when the body ended.
+    /// Records how many body bytes were read, and when the last one arrived.
     pub(crate) fn set_received(&mut self, body: &RequestBody) {
         self.audit.bytes_in = body.received();
         if let Some(entry) = &mut self.access {

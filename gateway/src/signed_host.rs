@@ -7,8 +7,8 @@ use http::{HeaderValue, header};
 /// Maximum number of hosts to try. This bounds the work that a bad signature can trigger.
 const MAX_HOSTS: usize = 8;
 
-/// Returns the host for which the request's signature is correct. Tries only hosts that appear in
-/// the request or in the configuration.
+/// Returns the host name that the client actually signed. Tries only hosts that appear in the
+/// request or in the configuration.
 pub(crate) fn find(
     head: &RequestHead,
     domains: &[String],

@@ -9,7 +9,7 @@ use types::{ChecksumAlgorithm, ChecksumType, UploadId};
 /// been evicted, the gateway asks the OM again.
 const MAX_CACHED: usize = 10_000;
 
-/// Properties that a client chose when it created the upload.
+/// Properties fixed when a multipart upload is created.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct UploadProperties {
     pub(crate) checksum: Option<(ChecksumAlgorithm, ChecksumType)>,

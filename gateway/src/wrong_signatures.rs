@@ -27,16 +27,16 @@ use types::{Millis, SteadyTime};
 const FREE: u32 = 20;
 /// The failure count decreases by one per interval.
 const FORGET_EVERY: Millis = Millis(1000);
-/// Duration of one turn, which caps guessing at 100 attempts per second. It is short because a
-/// legitimate client's first request may wait one turn for each connection that an attacker has
-/// open from the same address.
+/// Time that each throttled request holds the lock, which caps guessing at 100 attempts per second.
+/// It is short because a legitimate client's first request may queue behind every connection that
+/// an attacker has open from the same address.
 const TURN: Duration = Duration::from_millis(10);
 /// Delay added to throttled responses. Once the response has been sent, the connection is idle and
 /// can be closed to make room for another, so the number of delayed responses needs no limit.
 const DELAY: Duration = Duration::from_secs(1);
-/// How long a valid signature exempts an address from queuing.
+/// How long an address is exempt from the throttling queue after sending a valid signature.
 const PROVEN_FOR: Millis = Millis(24 * 3_600_000);
-/// Minimum age at which such an exemption is renewed, so that most requests only read it.
+/// Minimum age of an exemption before it is renewed, so that most requests avoid a cache write.
 const RENEW_AFTER: Millis = Millis(60_000);
 /// Maximum number of (address, access key) pairs in each table. They take a few MiB. A flood of
 /// made-up access keys does not evict a pair that keeps failing.
@@ -161,7 +161,7 @@ mod tests {
         S3Error::new(S3ErrorCode::SignatureDoesNotMatch).field("AWSAccessKeyId", "a")
     }
 
-    /// Guesses 100 times without waiting, and returns the number of results.
+    /// Submits 100 guesses without waiting, and returns how many were answered.
     fn guess(wrong: &WrongSignatures, from: u8, key: &str, now: SteadyTime) -> usize {
         let error = mismatch();
         (0..100)

@@ -541,7 +541,7 @@ async fn a_body_with_two_headers_for_its_end_is_rejected() {
         let head = head_text("PUT", "/bucket/key", &signed);
         let head =
             head.replacen("\r\n\r\n", &format!("\r\n{framing}\r\n\r\n3\r\nabc\r\n0\r\n\r\n"), 1);
-        // Also send the head in pieces, as a network may deliver it.
+        // Also send the request line and headers in fragments, as the network might deliver them.
         for size in [1, 50, head.len()] {
             let mut raw = client.raw().await;
             for piece in head.as_bytes().chunks(size) {

@@ -1,4 +1,4 @@
-//! Multipart uploads over the wire.
+//! End-to-end multipart upload tests.
 
 #[expect(unreachable_pub, reason = "each test file is a crate that includes this module")]
 mod support;

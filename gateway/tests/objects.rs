@@ -1,4 +1,4 @@
-//! Objects over the wire: clients read back exactly what they wrote, or get an error.
+//! End-to-end object tests: clients read back exactly what they wrote, or get an error.
 
 #[expect(unreachable_pub, reason = "each test file is a crate that includes this module")]
 mod support;

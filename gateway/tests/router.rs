@@ -108,7 +108,7 @@ async fn an_endpoint_that_looks_like_a_bucket_needs_no_additional_call_for_each_
     assert_eq!(status, 200);
     assert_eq!(write("storage.s3.example.com").await, (200, calls + 1));
     assert_eq!(write("storage.s3.example.com").await, (200, calls));
-    // The client creates the bucket that this host name refers to.
+    // Create the bucket that this host name refers to.
     assert_eq!(application.send("PUT", "/storage", &[], "").await.status, 200);
     assert_eq!(write("storage.s3.example.com").await, (400, 1));
     assert_eq!(write("storage.s3.example.com").await, (400, 1), "only the others are cached");

@@ -1,9 +1,8 @@
 //! Cache of the buckets' access rules, so that requests do not have to parse policies.
 //!
-//! The bucket's row contains the index of the log entry that last changed its rules. Cached rules
-//! are used only if they come from that entry. A request reads this row from the same snapshot as
-//! all other rows, so a change takes effect as soon as it is applied, on this member and on the
-//! next leader.
+//! Cached rules are validated against the bucket row, which stores the log index of the last rule
+//! change. Each request reads that row from the same snapshot as its other rows, so changes take
+//! effect as soon as they are applied, even across a failover.
 
 use std::sync::Arc;
 
@@ -16,7 +15,7 @@ use crate::text_cache::{PolicyText, TextCache, text_cache};
 
 #[derive(Debug)]
 pub(crate) struct BucketAccessCache {
-    /// Shared rules for all buckets that have no access settings. Most buckets have none.
+    /// Default rules, shared by all buckets without access settings (the common case).
     none: Arc<BucketAccessRules>,
     cached: TextCache<BucketId, Arc<BucketAccessRules>>,
 }

@@ -1,8 +1,8 @@
 //! In-memory feed of recent namespace changes.
 //!
 //! Each member records the changes made by the log entries that it applies. After a restart, or
-//! after installing another member's snapshot, it has only the changes since then. A follower that
-//! needs older changes must copy the whole namespace again.
+//! after installing another member's snapshot, it has only the changes since then. A namespace
+//! follower that needs older changes must copy the whole namespace again.
 
 use std::collections::VecDeque;
 
@@ -32,7 +32,7 @@ struct Feed {
     after: LogIndex,
     /// Last applied entry.
     last: LogIndex,
-    /// Changes made by entries whose effects are not visible in the tables yet.
+    /// Changes from log entries that are not yet visible in the tables.
     pending: Vec<(LogIndex, EntryChanges)>,
 }
 
@@ -58,8 +58,8 @@ pub(crate) struct FeedPage {
     pub(crate) more: bool,
 }
 
-/// The feed no longer contains all changes after the requested index, or has not reached that index
-/// yet. The value is the lowest index that can be requested.
+/// The requested index is outside the range that the feed retains. Contains the lowest index that
+/// can be requested.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct OutOfRange(pub(crate) LogIndex);
 
@@ -149,8 +149,8 @@ impl Feed {
             self.bytes -= changes.size();
             self.after = index;
         }
-        // An entry has the same size when it is added and when it is removed. Leftover bytes would
-        // permanently reduce the capacity of the feed.
+        // Size accounting must balance: any leftover bytes would permanently reduce the feed's
+        // capacity.
         assert!(!self.entries.is_empty() || self.bytes == 0, "an empty feed must use no memory");
         if self.limit == 0 {
             self.after = self.last;
@@ -237,7 +237,7 @@ mod tests {
         assert_eq!(member.page(0, 2), Ok((vec![2, 3], 3, true)));
         assert_eq!(member.page(3, 2), Ok((vec![4, 5], 5, true)));
         assert_eq!(member.page(5, 2), Ok((vec![6], 6, false)));
-        // Entries without changes also advance the follower.
+        // Log entries with no changes still advance the follower's cursor.
         member.feed.applied(LogIndex(6), LogIndex(9));
         assert_eq!(member.page(6, 2), Ok((vec![], 9, false)));
     }

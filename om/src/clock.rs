@@ -75,14 +75,14 @@ impl OmClock {
         self.observe(&mut monitor, read(&*self.machine_clock))
     }
 
-    /// Returns the earliest possible current time. Data may be deleted permanently only if it is
-    /// already due at that time.
+    /// Returns a lower bound on the current time. Permanent deletions must be due by this bound
+    /// before they are carried out.
     pub(crate) fn certain(&self) -> Timestamp {
         self.range().earliest
     }
 
-    /// Returns the latest possible current time. New data gets this timestamp, so that it never
-    /// expires too early.
+    /// Returns an upper bound on the current time. New data is stamped with this value so that it
+    /// never expires early.
     pub(crate) fn stamp(&self) -> Timestamp {
         self.range().latest
     }
@@ -141,7 +141,7 @@ impl Clock for OmClock {
     }
 }
 
-/// Clock for background services. Its `now` is the earliest possible current time, because most of
+/// Clock for background services. Its `now` is a lower bound on the current time, because most of
 /// these services delete old data.
 #[derive(Debug)]
 pub(crate) struct CertainTime(pub(crate) Arc<OmClock>);
@@ -160,14 +160,14 @@ impl Clock for CertainTime {
     }
 }
 
-/// On the leader, records the trusted time. On a follower, tracks the time that the leader has
-/// recorded.
+/// Persists the trusted time to the log while this member is the leader, and tracks the persisted
+/// time while it is a follower.
 pub(crate) struct TimeRecorder {
     log: Log,
     clock: Arc<OmClock>,
-    /// Latest recorded time that this member has read.
+    /// Latest recorded timestamp that this member has observed.
     seen: Option<RecordedTime>,
-    /// Latest time that this member recorded while it was the leader.
+    /// Last timestamp that this member wrote to the log as leader.
     own: Option<RecordedTime>,
     was_in_doubt: bool,
 }
@@ -183,8 +183,8 @@ pub(crate) struct Report {
 }
 
 impl TimeRecorder {
-    /// Interval between passes. It is short, so that this member quickly notices a clock jump, or a
-    /// time that another leader has recorded.
+    /// Interval between passes. Kept short so that this member promptly notices clock jumps and
+    /// timestamps recorded by other leaders.
     pub(crate) const PAUSE: Duration = Duration::from_secs(1);
 
     pub(crate) fn new(log: Log, clock: Arc<OmClock>) -> Self {

@@ -53,16 +53,16 @@ pub struct Config {
     pub default_kms_key: Option<String>,
     pub oidc: OidcConfig,
     /// Whether administrators can manage an account's policies as if the account were an IAM user,
-    /// by passing its id as the user name. Ceph does this for users that do not belong to an
-    /// account.
+    /// by passing the account id as the user name. Ceph does this for users that do not belong to
+    /// an account.
     pub accounts_as_users: bool,
     /// How long the wall clock must run steadily after a jump before the OM trusts it again. Until
     /// then, object locks and lifecycle rules ignore the jump, so a clock that is wrong only
     /// briefly cannot make anything expire early.
     pub trust_clock_after: Duration,
-    /// Lifetime of a delegation token that is not renewed.
+    /// How long a delegation token stays valid without renewal.
     pub token_renew_interval: Duration,
-    /// Maximum lifetime of a delegation token, however often it is renewed.
+    /// Maximum total lifetime of a delegation token, including renewals.
     pub token_max_lifetime: Duration,
     /// Default replication for new buckets.
     pub replication: Replication,
@@ -72,9 +72,9 @@ pub struct Config {
     /// Maximum size of a block. It is large enough for most objects to need only one block, and
     /// small enough that retrying a failed write is cheap.
     pub block_size: u64,
-    /// Maximum size of a write that may start before its session is durable in the log. If the
-    /// leader crashes before that, the few blocks of such a write leak. A larger write waits until
-    /// its session has been fsynced.
+    /// Maximum size of a write that may start before its session is durable in the log. A leader
+    /// crash in that window leaks the write's blocks. A larger write waits until its session has
+    /// been fsynced.
     pub small_write: u64,
     /// Maximum size of one PUT, part or copy. The default is S3's limit.
     pub max_put: u64,
@@ -96,7 +96,7 @@ pub struct Config {
     /// Lifetime of read tokens. A reader whose permission has been revoked can continue to read
     /// until its token expires.
     pub read_token_lifetime: Duration,
-    /// How long freed blocks are kept for reads in progress.
+    /// Grace period before freed blocks are reclaimed, so that in-progress reads can finish.
     pub reclaim_after: Duration,
     /// How long a completed upload is remembered, so that a repeated CompleteMultipartUpload
     /// request gets the same reply.

@@ -12,7 +12,7 @@ use types::ObjectId;
 
 /// Source of object ids. Each id is assigned only once: every reservation in the log returns a new
 /// range, and only the member that proposed the reservation uses it. A member that loses leadership
-/// keeps its range until it becomes the leader again. A crash wastes the rest of the range, which
+/// keeps its range and resumes using it if re-elected. A crash wastes the rest of the range, which
 /// does not matter with 2^64 ids.
 #[derive(Debug, Clone)]
 pub(crate) struct ObjectIds {

@@ -3,7 +3,8 @@
 //! Invariants:
 //! - Only the leader serves calls, except for `roles`. Reads are linearizable: every reply reflects
 //!   all changes that were acknowledged before the call.
-//! - Each call is authorized here, against the current rows. Conditions are checked in `apply`.
+//! - This crate authorizes every call against the current rows. Write preconditions are checked in
+//!   `apply`.
 //! - A commit does not wait for the SCM: blocks come from a pool, and locations from a cache.
 //! - A write's blocks are in the log before its commit, so after a crash they are either linked to
 //!   an object or freed. Only the few blocks of a small write can leak (`small_write` in

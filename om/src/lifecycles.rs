@@ -1,8 +1,8 @@
 //! Cache of the buckets' lifecycle rules, so that requests do not have to parse them.
 //!
-//! The bucket's row contains the index of the log entry that set its rules, or `None` if it has no
-//! rules. Cached rules are used only if they come from that entry. A request reads this row from
-//! the same snapshot as all other rows.
+//! Cached rules are validated against the bucket row, which stores the log index at which the rules
+//! were set (`None` if there are no rules). Each request reads that row from the same snapshot as
+//! its other rows.
 
 use std::sync::Arc;
 

@@ -57,8 +57,8 @@ impl Log {
     }
 
     /// Reads the state that this member has applied, without a quorum check. Fails if the member is
-    /// not the leader. This is enough for background services, because their commands check the
-    /// state again.
+    /// not the leader. This is enough for background services, because their commands are
+    /// revalidated when applied.
     pub(crate) fn read_local<T>(
         &self,
         question: impl FnOnce(&dyn ReadTables) -> Result<T, StorageFault>,
@@ -85,8 +85,8 @@ impl Log {
         answer.map_err(CallError::Rejected)
     }
 
-    /// Proposes a command without waiting for it to be applied. In the log, it precedes everything
-    /// that is proposed later.
+    /// Proposes a command without waiting for it to be applied. The command is still ordered before
+    /// all later proposals.
     pub(crate) fn propose_unawaited<R>(
         &self,
         command: impl Into<Command>,
@@ -95,8 +95,8 @@ impl Log {
     }
 }
 
-/// Timeout for applying a command. When it expires, the pass fails, and the next one starts from
-/// the current state.
+/// Timeout for applying a command. On timeout the pass fails, and the next pass replans from the
+/// current state.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Proposes a command for a background service. Such a command cannot be rejected.

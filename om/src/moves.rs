@@ -1,5 +1,5 @@
-//! Queue of objects whose bytes must be copied to blocks with a different replication type, and the
-//! copies in progress.
+//! Tracks pending and in-progress moves, which copy object data to blocks with a different
+//! replication type.
 //!
 //! The queue exists only in the leader's memory. If the queue is lost, the next scan of the bucket
 //! finds the objects again. The write session of an unfinished copy expires, which frees its
@@ -17,10 +17,9 @@ use types::{BucketId, LogIndex, Millis, ObjectId, ObjectKey, SteadyTime};
 /// enough to keep the gateways busy while a scan reads a few thousand keys.
 const MAX_WAITING: usize = 1_000;
 
-/// A copy is considered abandoned if its gateway has sent no request for this long, and another
-/// gateway can then start over. Gateways request more blocks at least once per GiB, so only copies
-/// slower than 2 MiB per second are affected. If the other gateway finishes first, the slow copy is
-/// rejected.
+/// Idle timeout after which a copy is considered abandoned and another gateway may restart it.
+/// Gateways request more blocks at least once per GiB, so only copies slower than 2 MiB per second
+/// are affected. If the other gateway finishes first, the slow copy is rejected.
 const GIVEN_UP_AFTER: Millis = Millis(10 * 60 * 1_000);
 
 /// An object that must be moved.
@@ -32,7 +31,7 @@ pub(crate) struct Move {
     pub(crate) planned: VersionMove,
 }
 
-/// A move being executed by a gateway, with the id of the source object.
+/// An in-progress move, along with the id of the source object.
 #[derive(Debug, Clone)]
 pub(crate) struct MoveInProgress {
     pub(crate) what: Move,

@@ -73,7 +73,7 @@ pub(crate) struct Oidc {
     failed: tokio::sync::Mutex<BTreeMap<String, SteadyTime>>,
 }
 
-/// The identity in a verified token.
+/// Identity asserted by a verified token.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct WebIdentity {
     /// Issuer URL without the scheme, as it appears in provider ARNs.
@@ -101,7 +101,7 @@ impl Oidc {
         for issuer in &config.issuers {
             check_address(issuer)?;
         }
-        // Without issuers, no request is ever sent.
+        // No HTTP client is needed if no issuers are configured.
         let client = if config.issuers.is_empty() {
             None
         } else {
@@ -116,8 +116,8 @@ impl Oidc {
         })
     }
 
-    /// Verifies a token and returns the identity in it. The caller must still check the audience
-    /// and the permissions, which depend on the provider's row.
+    /// Verifies a token and returns the identity it asserts. The caller must still check the
+    /// audience and permissions against the stored provider.
     pub(crate) async fn verify(&self, token: &str) -> Result<WebIdentity, IamError> {
         if token.len() > MAX_TOKEN {
             return Err(invalid("the token is too long"));
@@ -126,8 +126,8 @@ impl Oidc {
         if !ALGORITHMS.contains(&header.alg) {
             return Err(invalid("the token's algorithm is not accepted"));
         }
-        // The token's own issuer claim selects the key. It is trusted only once that key has
-        // verified the token.
+        // Use the unverified issuer claim only to select the key. The claim is trusted once the
+        // signature has been verified.
         let claimed: BTreeMap<String, Value> =
             jsonwebtoken::dangerous::insecure_decode_claims(token)
                 .map_err(|_| invalid("the token is not a JWT"))?;
@@ -203,7 +203,10 @@ impl Oidc {
             .document(&format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/')))
             .await?;
         if bare(&found.issuer) != bare(issuer) {
-            return Err(format!("its configuration names a different issuer: {}", found.issuer));
+            return Err(format!(
+                "the discovery document specifies a different issuer: {}",
+                found.issuer
+            ));
         }
         self.document(&found.jwks_uri).await
     }
@@ -218,7 +221,7 @@ impl Oidc {
             })
         });
         if !is_issuers {
-            return Err(format!("{address} is not on an issuer's host"));
+            return Err(format!("{address} is not hosted by a configured issuer"));
         }
         let answer = client.get(&uri, LIMITS).await.map_err(|error| error.to_string())?;
         if !answer.status().is_success() {

@@ -1,9 +1,8 @@
 //! Cache of effective policies, so that requests do not have to parse them.
 //!
-//! The account's row contains the index of the log entry that last changed its policies. Cached
-//! policies are used only if they come from that entry. A request reads this row from the same
-//! snapshot as all other rows, so a change takes effect as soon as it is applied, on this member
-//! and on the next leader.
+//! Cached policies are validated against the account row, which stores the log index of the last
+//! policy change. Each request reads that row from the same snapshot as its other rows, so changes
+//! take effect as soon as they are applied, even across a failover.
 
 use std::sync::Arc;
 

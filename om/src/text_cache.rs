@@ -11,9 +11,9 @@ const MAX_TEXT: u64 = 16 << 20;
 /// Fixed per-entry weight, covering the key and cache overhead.
 const MIN_WEIGHT: usize = 512;
 
-/// A value that is computed from policies.
+/// A cacheable value derived from policy documents.
 pub(crate) trait PolicyText {
-    /// Returns the length of the policies as text, in bytes. It never changes.
+    /// Returns the total length of the policy source text, in bytes. The result never changes.
     fn text_length(&self) -> usize;
 }
 

@@ -11,8 +11,7 @@ const KEYS: usize = 100_000;
 const PREFIXES: usize = 10;
 /// Number of concurrent writers. The more there are, the more writes share an fsync.
 const TASKS: usize = 500;
-/// Maximum number of other rows that a call looks up: the credential, the bucket, and display
-/// names.
+/// Upper bound on auxiliary row lookups per call: the credential, the bucket, and display names.
 const LOOKED_UP: u64 = 10;
 
 async fn node_with_keys() -> (TempDir, Node, Requester) {
@@ -67,8 +66,8 @@ async fn the_cost_of_a_page_depends_on_its_entries_or_common_prefixes() {
     assert_eq!(page.entries.len(), PREFIXES);
     assert_eq!((page.next, page.seeks), (None, PREFIXES as u64 + 1));
     assert!(after.seeks - before.seeks <= page.seeks + LOOKED_UP, "{before:?} {after:?}");
-    // Each seek first reads some rows one by one, in case its target is near, and then searches the
-    // tree.
+    // Each seek scans a few rows linearly, in case the target is close, before falling back to a
+    // tree search.
     assert!(after.rows - before.rows <= 16 * (page.seeks + LOOKED_UP), "{before:?} {after:?}");
 
     let (mut seen, mut pages, mut start) = (0, 0, Some(ListStart::Beginning));

@@ -56,8 +56,8 @@ def test_the_server_starts_with_the_command_and_health_check_of_minio(podman, st
 
 def test_the_log_names_what_was_ignored(start):
     container = start(NEW_KEYS | {"MINIO_BROWSER": "off"}, ["server", "/data", "--console-address", ":9001"])
-    lines = [line for line in container.log().splitlines() if "MinIO's arguments" in line]
-    assert len(lines) == 1 and lines[0].endswith("S3 at 0.0.0.0:9000; ignored: MINIO_BROWSER")
+    lines = [line for line in container.log().splitlines() if "MinIO-style arguments" in line]
+    assert len(lines) == 1 and lines[0].endswith("S3 on 0.0.0.0:9000; ignored: MINIO_BROWSER")
 
 
 def test_a_second_container_prepares_buckets_with_mc(podman, minio_images, start):

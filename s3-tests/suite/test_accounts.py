@@ -199,10 +199,10 @@ def test_the_last_administrator_with_a_key_cannot_be_removed(new_server):
     server = new_server().start().wait_ready()
     root = next(account["id"] for account in json.loads(server.admin_command("account", "list").stdout) if account["admin"])
     for words in (["delete", root], ["update", root, "--admin", "false"]):
-        assert "no other administrator of the cluster has an access key" in complaint(server, *words)
+        assert "no other cluster administrator has an access key" in complaint(server, *words)
     # An administrator without a key does not count.
     server.admin_command("account", "create", "chief", "--admin", "--without-key")
-    assert "no other administrator" in complaint(server, "delete", root)
+    assert "no other cluster administrator" in complaint(server, "delete", root)
     server.admin_command("secret", "create", "chief")
     server.admin_command("account", "update", root, "--admin", "false")
     assert "AccessDenied" in complaint(server, "list")

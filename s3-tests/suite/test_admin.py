@@ -384,7 +384,7 @@ def test_the_command_line_only_accepts_answers_from_admin_listeners(server):
             for words in (["status"], ["secret", "revoke", "alice"], ["account", "list"], ["datanode", "list"]):
                 env = {**os.environ, "AWS_ACCESS_KEY_ID": "AKID", "AWS_SECRET_ACCESS_KEY": "secret"}
                 done = subprocess.run([binary(), "admin", "--endpoint", endpoint, *words], env=env, capture_output=True, text=True, timeout=60)
-                assert done.returncode == 3 and "is not an admin listener" in done.stderr and not done.stdout, (endpoint, words, done)
+                assert done.returncode == 3 and "not an admin listener" in done.stderr and not done.stdout, (endpoint, words, done)
         stranger.shutdown()
 
 
@@ -395,7 +395,7 @@ def test_an_admin_command_sent_to_the_s3_port_has_no_effect(server, root, tmp_pa
     def ask(*words):
         env = {**os.environ, "AWS_ACCESS_KEY_ID": ROOT_KEYS[0], "AWS_SECRET_ACCESS_KEY": ROOT_KEYS[1]}
         done = subprocess.run([binary(), "admin", "--endpoint", server.endpoint, *words], env=env, capture_output=True, text=True, timeout=60)
-        assert done.returncode == 3 and "is not an admin listener but an S3 endpoint" in done.stderr and not done.stdout, done
+        assert done.returncode == 3 and "is an S3 endpoint, not an admin listener" in done.stderr and not done.stdout, done
     ask("secret", "create")
     assert "secret" not in [bucket["Name"] for bucket in root.list_buckets()["Buckets"]]
     root.create_bucket(Bucket="secret")
@@ -430,7 +430,7 @@ def test_an_incomplete_request_does_not_delay_the_shutdown(new_server):
         begin = time.monotonic()
         assert server.stop() == 0
         assert time.monotonic() - begin < 8
-    assert "drain timeout" not in server.log.read_text() and "did not end in time" not in server.log.read_text()
+    assert "drain timeout" not in server.log.read_text() and "timed out waiting for tasks" not in server.log.read_text()
 
 
 ROUTES = [("GET", path, "") for path in ("status", "om/roles", "scm/roles", "scm/safe-mode", "scm/pipelines", "scm/containers", "datanodes", "accounts", "kms/keys",

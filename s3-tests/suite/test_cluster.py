@@ -458,7 +458,7 @@ def test_members_that_lost_their_disks_vote_again(tmp_path):
             problems = cluster.admin("status")["problems"]
         except subprocess.CalledProcessError:
             return False  # The wiped member was the leader, and the others are electing a new one.
-        return not any("vote" in problem or "does not respond" in problem for problem in problems)
+        return not any("vote" in problem or "is not responding:" in problem for problem in problems)
     try:
         cluster.start().wait_ready(timeout=120)
         before = {role: voters(role) for role in ("om", "scm")}

@@ -63,7 +63,7 @@ def test_a_bucket_that_blocks_public_access_stays_private(run):
     restart(server)
     assert http_get(f"{server.endpoint}/downloads")[0] == 403
     problems = json.loads(server.admin_command("status").stdout)["problems"]
-    assert len(problems) == 1 and 'bucket "downloads": cannot make it publicly readable' in problems[0], problems
+    assert len(problems) == 1 and 'bucket "downloads": cannot enable public read access' in problems[0], problems
 
 
 def test_the_variables_of_minio_set_the_root_key_pair(run):

@@ -395,7 +395,7 @@ def test_explain_names_the_bucket_with_its_volume(tenants, clients, data):
         return found["why"]
     assert explained(clients[BLUE].list_objects_v2, f"red:{data}").startswith("s3:ListBucket: ")
     # If the bucket does not exist yet, the explanation contains the name from the request.
-    assert explained(clients[BLUE].create_bucket, "red:another") == "trioxide:PlaceBucket: it requires a cluster administrator"
+    assert explained(clients[BLUE].create_bucket, "red:another") == "trioxide:PlaceBucket: the caller must be a cluster administrator"
     accounts = json.loads(tenants.admin_command("account", "list").stdout)
     volumes = {account["id"]: account["volume"] for account in accounts}
     assert {user.id: volumes[user.id] for user in USERS} == {ALICE.id: "s3v", RED.id: "red", BLUE.id: "blue", CRIMSON.id: "red"}

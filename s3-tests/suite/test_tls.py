@@ -301,7 +301,7 @@ def test_administration_works_over_tls(new_server, tmp_path):
     for endpoint, told in ((server.admin, "certificate from an unknown authority: add the authority's certificate with --ca-file FILE"),
                            (server.admin.replace("https:", "http:"), f"speaks TLS: use --endpoint {server.admin}"),
                            (s3.replace("http:", "https:"), f"does not speak TLS: use --endpoint {s3}"),
-                           (s3, "is not an admin listener but an S3 endpoint: the admin port is 19878")):
+                           (s3, "is an S3 endpoint, not an admin listener: the admin port is 19878")):
         refused = status(endpoint)
         assert refused.returncode == 3 and not refused.stdout, refused
         assert told in refused.stderr and refused.stderr.count("\n") == 1, refused.stderr

@@ -1,5 +1,5 @@
-//! The cluster's certificate authority, which is stored in the rows and used by every member of the
-//! group.
+//! The cluster's certificate authority, stored in the replicated tables and shared by all SCM
+//! members.
 //!
 //! The authority is encrypted with a key derived from the join token. Anyone who may enroll members
 //! has that token anyway. The token is in the configuration, so an SCM's disk alone does not reveal
@@ -27,8 +27,8 @@ pub struct AuthorityParts {
     /// Currently valid join tokens. A new certificate authority is encrypted with the first token.
     /// Decryption tries each token in turn.
     pub join_tokens: Vec<JoinToken>,
-    /// Authority that the first member generated for its own certificate. The cluster adopts it,
-    /// unless the cluster has already been initialized.
+    /// Certificate authority that the first member generated to sign its own certificate. It
+    /// becomes the cluster's CA unless the cluster is already initialized.
     pub genesis: Option<Arc<ClusterCa>>,
 }
 
@@ -101,7 +101,7 @@ pub fn stored_authority(
     Ok(authority.map(|authority| unseal(&authority, tokens)).transpose()?)
 }
 
-/// Reason why the authority in the tables cannot be used.
+/// Error loading the stored certificate authority.
 #[derive(Debug, thiserror::Error)]
 pub enum StoredAuthorityError {
     #[error("cannot read the certificate authority: {0}")]

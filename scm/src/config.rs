@@ -17,25 +17,26 @@ use types::Replication;
 pub struct Config {
     /// Default replication, for which pipelines are created.
     pub replication: Replication,
-    /// Replication types that storage classes use in addition to the default. Pipelines are created
-    /// for them, too.
+    /// Additional replication types used by storage classes. Pipelines are created for these as
+    /// well as for the default.
     pub replications_of_classes: BTreeSet<Replication>,
     pub heartbeat_every: Duration,
-    /// Time without heartbeats after which a datanode gets no new pipelines, blocks or replicas.
+    /// Heartbeat timeout after which a datanode is no longer assigned new pipelines, blocks or
+    /// replicas.
     pub stale_after: Duration,
-    /// Time without heartbeats after which the replicas of a datanode are replaced.
+    /// Heartbeat timeout after which a datanode is declared dead and its data is re-replicated.
     pub dead_after: Duration,
     /// Target container size in bytes. A nearly full container stops receiving new blocks and is
     /// closed after `close_full_after`.
     pub container_size: u64,
-    /// Time between a container filling up and being closed, during which clients can finish their
-    /// writes. It must be longer than `lease_for` plus the time needed to write a block.
+    /// Grace period before a full container is closed, so that clients can finish their writes.
+    /// Must exceed `lease_for` plus the time needed to write a block.
     pub close_full_after: Duration,
     /// Number of open containers per pipeline.
     pub open_containers_per_pipeline: u32,
     /// Number of three-member pipelines that each datanode belongs to.
     pub pipelines_per_datanode: u32,
-    /// Maximum number of block ids in one lease.
+    /// Maximum number of block ids per lease.
     pub lease_blocks_max: u32,
     /// How long the OM may hand out leased blocks.
     pub lease_for: Duration,
@@ -43,18 +44,18 @@ pub struct Config {
     pub min_free_space: u64,
     /// Time after which a new pipeline is closed if its members have not started it.
     pub pipeline_create_within: Duration,
-    /// Time after which a member of an open pipeline counts as lost if it is alive but does not
-    /// serve the pipeline.
+    /// How long a live datanode may fail to serve an open pipeline it belongs to before the
+    /// pipeline treats it as lost.
     pub pipeline_lost_after: Duration,
     /// How long the SCM waits for dead members to return after a pipeline has lost its majority.
-    /// After that, the remaining members close its containers with the data that they have.
+    /// After that, the surviving members quasi-close its containers.
     pub quasi_close_after: Duration,
     /// Maximum number of concurrent inbound replica copies per datanode.
     pub copies_per_datanode: u32,
-    /// Time after which a repair that has had no effect is requested again.
+    /// How long to wait for a repair to take effect before requesting it again.
     pub repair_within: Duration,
-    /// Fraction of the written containers that must have a reported replica before safe mode ends,
-    /// in hundredths of a percent.
+    /// Fraction of written containers, in basis points, for which a replica must be reported before
+    /// safe mode ends.
     pub safe_mode_containers_per_10_000: u32,
     /// Number of datanodes that must have reported before safe mode ends.
     pub safe_mode_datanodes: u32,
@@ -67,8 +68,7 @@ pub struct Config {
 pub struct TokenKeySettings {
     /// Age at which a key is rotated.
     pub rotate_after: Duration,
-    /// Time between the creation of a key and its first use for signing, during which all datanodes
-    /// receive the key.
+    /// Delay before a new key is used for signing, giving all datanodes time to receive it.
     pub activate_after: Duration,
     /// How long a key is kept after its successor has come into use. It must exceed the maximum
     /// lifetime of a token.
@@ -76,8 +76,9 @@ pub struct TokenKeySettings {
 }
 
 impl Default for Config {
-    /// Settings for a cluster. The SCM stops using a silent datanode within seconds, but declares
-    /// it dead only later, because replacing its replicas means copying the data of all its disks.
+    /// Defaults for a multi-node cluster. The SCM stops using an unresponsive datanode within
+    /// seconds, but waits longer to declare it dead, because that triggers re-replication of all
+    /// its data.
     fn default() -> Self {
         Self {
             replication: Replication::Three,
@@ -281,8 +282,8 @@ const ROWS_PER_PASS: usize = 1000;
 /// Maximum number of in-flight deletions per datanode. Each covers up to a thousand blocks, so
 /// together they take a few seconds.
 const DELETIONS_PER_DATANODE: usize = 32;
-/// Maximum number of containers that one lease is spread over. It is large enough to spread all
-/// writers of one OM, and small enough to keep the reply short.
+/// Maximum number of containers per lease: enough to spread out an OM's concurrent writers while
+/// keeping the reply small.
 const LEASE_SPREAD: u32 = 16;
 
 #[cfg(test)]

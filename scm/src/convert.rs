@@ -1,5 +1,5 @@
-//! Converts between the types of `scm-api` and `scm-core`. The API types are only exchanged between
-//! running processes, while future releases must still read the core types.
+//! Converts between the types of `scm-api` and `scm-core`. API types exist only on the wire,
+//! whereas core types are persisted and must stay readable by future releases.
 
 use std::collections::BTreeMap;
 

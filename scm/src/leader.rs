@@ -106,8 +106,8 @@ impl LeaderState {
     }
 }
 
-/// Returned by a member that is not the leader, or that has only just become the leader. Contains
-/// the leader's endpoint if another member is known to lead.
+/// Error returned when this member is not the leader, or was just elected and is not ready yet.
+/// Contains the leader's endpoint if another member is known to be the leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct NotLeading(Option<Endpoint>);
 
@@ -126,8 +126,8 @@ impl From<NotLeading> for runtime::PassError {
 /// How long a call waits while this member is becoming the leader.
 const START_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// How long a call waits while no leader is known. Most elections are over by then, and another
-/// member may already know the leader.
+/// How long a call waits for a leader to be known. Most elections finish within this time. After
+/// that, the caller is better off trying another member.
 const NO_LEADER_TIMEOUT: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
@@ -184,8 +184,8 @@ impl Leader {
         }
     }
 
-    /// Waits briefly if this member is just becoming the leader. If another member is the leader,
-    /// returns that member's endpoint immediately.
+    /// Waits briefly if this member was just elected and is not ready yet. If another member is the
+    /// leader, returns that member's endpoint immediately.
     pub(crate) async fn ready(&self, deadline: Instant) -> Result<(), NotLeading> {
         let began = Instant::now();
         let mut term = self.term.subscribe();

@@ -99,7 +99,8 @@ impl Log {
         self.machine.read(|tables, _| look(tables))
     }
 
-    /// Proposes a command for a caller. A retry with the same request id gets the first outcome.
+    /// Proposes a command on behalf of a caller. A retry with the same request id returns the
+    /// original outcome.
     pub(crate) async fn propose<C: Change>(
         &self,
         request: RequestId,

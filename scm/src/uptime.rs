@@ -1,8 +1,8 @@
 //! Uptime of this process, excluding long pauses.
 //!
-//! The SCM uses it to decide which datanodes are alive. With a normal clock, a process that was
-//! suspended for a minute would consider all of them dead. Here, the time between two readings
-//! counts as at most [`MAX_STEP`].
+//! The SCM bases datanode liveness on this uptime. With an ordinary clock, an SCM that was
+//! suspended for a minute would declare every datanode dead, so the gap between two readings is
+//! capped at [`MAX_STEP`].
 
 use std::sync::Arc;
 

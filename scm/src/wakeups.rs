@@ -14,8 +14,8 @@ pub(crate) fn wake(services: &Reconcilers) {
     }
 }
 
-/// Wakes the service that deletes blocks. It has work when new deletions have been queued, or when
-/// datanodes have carried out earlier ones.
+/// Wakes the block deletion service, which has work to do whenever deletions are queued or
+/// datanodes complete earlier ones.
 pub(crate) fn wake_deletions(services: &Reconcilers) {
     services.wake(BLOCK_DELETION);
 }

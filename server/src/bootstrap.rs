@@ -61,22 +61,21 @@ fn reason<R: std::fmt::Display + std::fmt::Debug>(error: CallError<R>) -> String
 /// Configuration entries that have not been applied yet.
 #[derive(Debug)]
 pub(crate) struct PendingConfig {
-    /// Configured key pair of the root administrator. The inner `None` means that a pair is
-    /// generated if there is no administrator yet. The outer `None` means that the root
-    /// administrator has been set up.
+    /// Pending root administrator setup; `None` once it is done. `Some(None)` means that no key
+    /// pair is configured, so one is generated unless an administrator already exists.
     root: Option<Option<KeyPair>>,
     users: Vec<EnsureUser>,
     identities: Vec<EnsureIdentities>,
     kms_keys: Vec<KmsKeyId>,
     buckets: Vec<DesiredBucket>,
-    /// Message to print alongside a newly generated root key pair. `None` prints only the pair.
+    /// Welcome banner for a newly generated root key pair. If `None`, only the keys are printed.
     welcome: Option<Welcome>,
 }
 
-/// Entries that failed to apply in an attempt.
+/// Configuration entries that could not be applied during one attempt.
 #[derive(Debug, Default)]
 struct ConfigProblems {
-    /// Invalid entries. They cannot be applied, regardless of the contents of the store.
+    /// Entries that are invalid and can never be applied.
     invalid: Vec<BootstrapError>,
     /// Valid entries that cannot be applied in the current state of the store.
     blocked: Vec<BootstrapError>,
@@ -133,8 +132,8 @@ impl PendingConfig {
                 self.users.push(user);
             }
         }
-        // Applying the users can revoke administrator rights. Set up the root administrator
-        // afterwards, in case no other administrator remains.
+        // Applying the configured users may revoke admin rights, so set up root afterwards in case
+        // no administrator is left.
         if let Some(root) = self.root.take()
             && let Err(why) = ensure_root(om, root.clone(), entropy, &mut self.welcome).await
         {
@@ -329,7 +328,7 @@ async fn ensure_bucket(
         Some(PublicAccess::PublicRead) => {
             ensure_public_read(om, &path, entropy).await.map_err(|why| BootstrapError::Bucket {
                 bucket: bucket.clone(),
-                why: format!("cannot make it publicly readable: {why}"),
+                why: format!("cannot enable public read access: {why}"),
             })
         }
     }
@@ -401,8 +400,8 @@ fn context(entropy: &dyn Entropy) -> CallContext {
     CallContext::local(RequestId::from_u128(entropy.u128()), CALL_TIMEOUT)
 }
 
-/// Generates a random string from the alphabet. The length of each alphabet is a power of two, so
-/// every character is equally likely.
+/// Generates a random string over `alphabet`. Alphabet sizes are powers of two, which avoids modulo
+/// bias.
 fn letters(entropy: &dyn Entropy, alphabet: &[u8], count: usize) -> String {
     let mut bytes = vec![0; count];
     entropy.fill(&mut bytes);

@@ -66,8 +66,8 @@ impl DataFolder {
         .into())
     }
 
-    /// Returns the key that encrypts the secrets in a single server's tables. It is created at the
-    /// first start, before anything else: a new key could not decrypt existing tables.
+    /// Returns the key that encrypts a single server's stored secrets. The key is generated only on
+    /// first start, because a new key could not decrypt existing tables.
     pub(crate) fn seal_key(&self, entropy: &dyn Entropy) -> Result<[u8; 32], Failed> {
         let key = self.path.join(SEAL_KEY);
         if !self.is_new && !key.exists() {
@@ -79,8 +79,8 @@ impl DataFolder {
 
 fn lost_key(key: &Path) -> String {
     format!(
-        "{} is missing. It decrypts the stored S3 secrets and encrypted objects: restore it from \
-         your backup",
+        "{} is missing. This file is needed to decrypt the stored S3 secrets and encrypted \
+         objects: restore it from your backup",
         key.display()
     )
 }

@@ -1,8 +1,8 @@
 //! The `trioxide` binary: reads the configuration, then creates, starts and stops the chosen roles.
 //!
-//! Roles never read the configuration file or the environment, and know each other only through
-//! their `api` packages. Only this package sees all of them. `trioxide server` runs all roles in
-//! one process; `trioxide om|scm|datanode|gateway` runs one role of a cluster. Both use the same
+//! Roles never read the configuration file or the environment, and interact only through their
+//! `api` packages. Only this package depends on all roles. `trioxide server` runs all roles in one
+//! process; `trioxide om|scm|datanode|gateway` runs one role of a cluster. Both use the same
 //! constructors.
 
 mod admin;

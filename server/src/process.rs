@@ -93,7 +93,7 @@ where
         };
         shutdown.start();
         if !shutdown.drained(DRAIN).await {
-            warn!("some tasks did not end in time, stopping anyway");
+            warn!("timed out waiting for tasks to finish, shutting down anyway");
         }
         match outcome {
             Ok(()) => {
@@ -101,7 +101,7 @@ where
                 ExitCode::SUCCESS
             }
             Err(error) => {
-                error!(%error, "stopped by an error");
+                error!(%error, "exiting due to an error");
                 eprintln!("trioxide: {}", chain(error.as_ref()));
                 ExitCode::FAILURE
             }

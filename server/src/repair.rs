@@ -48,9 +48,9 @@ fn wal(dir: &Path, yes: bool, accept_loss: bool) -> Result<String, Failed> {
     }
     for (group, last) in &found.missing {
         let votes = if accept_loss {
-            "votes again without them"
+            "will resume voting without them"
         } else {
-            "does not vote until its leader has sent them"
+            "will not vote until the leader has resent them"
         };
         writeln!(
             text,
@@ -78,7 +78,7 @@ fn why_not_cut(dir: &Path) -> Result<Option<String>, Failed> {
     let dir = std::fs::canonicalize(dir)?;
     let Some(data) = dir.parent().filter(|data| data.join("pki").exists()) else { return Ok(None) };
     let (log, folder) = (dir.display(), data.display());
-    // Only members of the replicated roles have this file.
+    // Only OM and SCM members have a `member` file.
     let instead = if data.join("member").exists() {
         format!(
             "Delete everything in {folder}, then restart this member. It will resync from the \
@@ -126,8 +126,8 @@ fn index(disk: &Path, yes: bool) -> Result<String, Failed> {
     Ok(text)
 }
 
-/// Marks an empty directory as a new disk. The directory could also be the mount point of a disk
-/// that is not mounted, so an operator must confirm that the disk is new.
+/// Initializes an empty directory as a new disk. This requires operator confirmation, because an
+/// unmounted disk also looks like an empty directory.
 fn new_disk(disk: &Path, yes: bool) -> Result<String, Failed> {
     if !yes {
         return Ok(format!(
@@ -136,7 +136,10 @@ fn new_disk(disk: &Path, yes: bool) -> Result<String, Failed> {
         ));
     }
     datanode::prepare_disk(disk, &runtime::SystemEntropy)?;
-    Ok(format!("{}: prepared as a new, empty disk for the next start", disk.display()))
+    Ok(format!(
+        "{}: initialized as a new, empty disk; it will be used at the next start",
+        disk.display()
+    ))
 }
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
-//! `trioxide server`: all roles in one process, without sockets between them. It keeps one copy of
-//! each block and one write-ahead log.
+//! `trioxide server`: runs all roles in one process, connected by in-process calls. Blocks are not
+//! replicated, and the roles share one write-ahead log.
 //!
 //! Start order: the SCM, which allocates blocks; the datanode, which registers with the SCM; the
 //! OM, which leases blocks from the SCM; the configured users and buckets; the listeners. The
@@ -43,8 +43,8 @@ pub(crate) async fn run(config: Config, parts: Parts) -> Result<(), Failed> {
     let folder = DataFolder::open(&config)?;
     let data = &folder.path;
     let memory = MemoryPlan::for_process(config.memory.map(|size| size.0), Roles::All);
-    // The settings were checked before MinIO's arguments and variables changed them. Check them
-    // again before the log and the administrator's keys are created.
+    // MinIO arguments and variables may have changed the settings since they were validated.
+    // Revalidate before creating the log and the administrator's keys.
     let gateway_config = compose::gateway_config(&config, &memory)?;
     let datanode_config = compose::datanode_config(&config, &memory, data, None);
     folder.check_disks(&datanode_config.disks)?;

@@ -186,7 +186,7 @@ fn expiry_warning(certificate: &ListenerCertificate, now: Timestamp) -> Option<S
     is_soon.then(|| format!("the certificate expires at {}: renew it", format_iso8601(expires)))
 }
 
-/// Last fault that was logged, and when.
+/// The most recently logged fault and the time it was logged.
 #[derive(Default)]
 struct AlertThrottle(Option<(String, Instant)>);
 

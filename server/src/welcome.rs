@@ -45,7 +45,7 @@ pub(crate) struct Welcome {
 }
 
 impl Welcome {
-    /// `s3` and `console` are the listen addresses.
+    /// Creates the welcome message from the `s3` and `console` listen addresses.
     pub(crate) fn new(
         config: &Config,
         region: &gateway::Region,
@@ -63,13 +63,14 @@ impl Welcome {
         }
     }
 
-    /// Prints the message with a new key pair, which cannot be retrieved later.
+    /// Prints the welcome banner, including a newly generated key pair that cannot be retrieved
+    /// later.
     pub(crate) fn print_with_keys(&self, pair: &KeyPair) {
         eprintln!("{}", self.text(Some(pair)));
     }
 
-    /// Prints the message if a person is likely to read it. The log line `serving` has the same
-    /// addresses.
+    /// Prints the welcome message only when running in a terminal. The same addresses also appear
+    /// in the `serving` log line.
     pub(crate) fn print_in_terminal(&self) {
         if std::io::stderr().is_terminal() {
             eprintln!("{}", self.text(None));

@@ -178,11 +178,11 @@ fn parse_size(text: &str) -> Result<u64, String> {
         "KiB" => 10,
         "MiB" => 20,
         "GiB" => 30,
-        _ => return Err("expected a number of bytes, or one with KiB, MiB or GiB".to_owned()),
+        _ => return Err("expected a size in bytes, or with a KiB, MiB or GiB suffix".to_owned()),
     };
     let number: u64 = digits
         .parse()
-        .map_err(|_| "expected a number of bytes, or one with KiB, MiB or GiB".to_owned())?;
+        .map_err(|_| "expected a size in bytes, or with a KiB, MiB or GiB suffix".to_owned())?;
     number.checked_mul(1 << shift).ok_or_else(|| "the size is too large".to_owned())
 }
 

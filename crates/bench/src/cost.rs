@@ -227,7 +227,7 @@ impl Strace {
                     return Err(BenchError::Unexpected(line));
                 }
             }
-            // Discard the other messages. If nothing read them, strace would block on a full pipe.
+            // Drain the rest of strace's output so that it never blocks on a full pipe.
             std::thread::spawn(move || lines.map_while(Result::ok).for_each(drop));
         }
         Ok(Self { child, log })

@@ -38,8 +38,8 @@ impl Launched {
         let log = File::create(&log_path).map_err(file_error("creating", &log_path))?;
         let log_too = log.try_clone().map_err(file_error("opening", &log_path))?;
         let (s3, admin) = (free_address()?, free_address()?);
-        // These keys can be public, because the server and its data exist only for this
-        // measurement.
+        // These credentials need not be secret, because the server and its data are discarded after
+        // the run.
         let (access_key, secret_key) = (
             "TRIOXIDEBENCHACCESS1".to_owned(),
             "trioxide-bench-secret-key-of-40-letters1".to_owned(),

@@ -1,9 +1,8 @@
-//! Plain file server built on hyper. It shows the minimum cost of streaming a file with the
-//! language and HTTP library that Trioxide uses.
+//! Minimal hyper file server, used as a baseline for the cost of streaming a file on Trioxide's
+//! HTTP stack.
 //!
-//! It runs in a separate process, like the server that it is compared with, so that its CPU time
-//! does not include the client's. It reads 256 KiB at a time, and has no checksums, keys or
-//! replicas.
+//! Like the server under test, the baseline runs in its own process so that client CPU time is not
+//! counted. It reads 256 KiB at a time and does no checksumming, key lookup or replication.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};

@@ -197,8 +197,7 @@ impl Machine {
     }
 }
 
-/// Returns the commit that is checked out in the current directory, and marks it if there are
-/// uncommitted changes.
+/// Returns the current Git commit, with a marker if the working tree is dirty.
 fn commit() -> String {
     let output = std::process::Command::new("git")
         .args(["describe", "--always", "--dirty", "--abbrev=12"])

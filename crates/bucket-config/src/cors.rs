@@ -55,8 +55,8 @@ impl CorsConfiguration {
         self.rules.iter().try_for_each(CorsRule::check)
     }
 
-    /// Returns the first rule that allows this origin, this method and all of these headers. Only
-    /// preflight requests list headers, so callers pass none for the actual request.
+    /// Returns the first rule that allows this origin, this method and all of these headers. Pass
+    /// an empty header list for non-preflight requests.
     pub fn matching<'h>(
         &self,
         origin: &str,

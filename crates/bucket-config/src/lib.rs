@@ -99,7 +99,7 @@ macro_rules! kinds {
         documents: $($(#[$doc:meta])* $number:literal $name:ident($document:ty);)*
         never_set: $($(#[$only_doc:meta])* $only_number:literal $only:ident;)*
     ) => {
-        /// A kind of bucket configuration in S3. Its number is stored in row keys.
+        /// S3 bucket configuration type. The numeric values are persisted in row keys.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
         #[cbor(index_only)]
         pub enum ConfigKind {
@@ -120,7 +120,7 @@ macro_rules! kinds {
             }
         }
 
-        /// A configuration of any kind that clients can set.
+        /// Any client-settable bucket configuration document.
         #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
         pub enum BucketDocument {
             $(#[n($number)] $name(#[n(0)] $document),)*

@@ -54,7 +54,7 @@ pub struct NotificationConfiguration {
 
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct NotificationTarget {
-    /// Unique among the targets. Generated if the owner did not choose one.
+    /// Target id, unique within the configuration. Generated if omitted.
     #[n(0)]
     pub id: String,
     #[n(1)]

@@ -105,7 +105,7 @@ pub enum KeyReplacement {
     Key(#[n(0)] String),
 }
 
-/// Target of a redirected request. A field that is `None` keeps the request's value.
+/// Redirect target. Fields that are `None` are taken from the original request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Redirection {
     pub protocol: Option<Protocol>,

@@ -23,8 +23,8 @@ use crate::identity::{IdentityError, Issued, NodeIdentity};
 use crate::verify;
 use crate::{NodeId, NodeName, PeerRole};
 
-/// Lifetime of the CA certificate: 20 years. Renewal is not implemented yet; this lifetime leaves
-/// ample time to add it.
+/// CA certificate lifetime. CA renewal is not implemented yet, so the lifetime is a generous 20
+/// years.
 const AUTHORITY_VALIDITY: Duration = Duration::from_secs(20 * 365 * 24 * 3600);
 
 /// Certificates are backdated by this much, so that members whose clocks are slow accept them.
@@ -32,7 +32,7 @@ const BACKDATED: Duration = Duration::from_secs(3600);
 
 #[derive(Debug, thiserror::Error)]
 pub enum SignError {
-    /// The request is invalid.
+    /// The certificate signing request is invalid.
     #[error("invalid signing request: it must be for a P-256 key")]
     BadRequest,
     #[error("cannot sign the certificate")]
@@ -127,8 +127,8 @@ impl ClusterCa {
         })
     }
 
-    /// Creates an identity for the process that holds the CA. The first process of a cluster needs
-    /// this, because no other process can sign its certificate.
+    /// Issues an identity locally, without enrollment. Used by the cluster's first process, which
+    /// has no peer to sign its certificate.
     pub fn issue(
         &self,
         role: PeerRole,

@@ -57,8 +57,8 @@ pub struct Issued {
     pub authority: ByteVec,
 }
 
-/// Key and certificate that identify a process. The key matches the certificate, which the
-/// authority has signed. The certificate may have expired; see [`Self::is_over`].
+/// Key and certificate that identify a process. The certificate is known to match the key and to be
+/// signed by the CA. The certificate may have expired; see [`Self::is_over`].
 pub struct NodeIdentity {
     node: NodeId,
     key: PrivatePkcs8KeyDer<'static>,
@@ -90,7 +90,7 @@ impl NodeIdentity {
         let node = verify::node_of(own)?;
         if verify::cluster_of(&authority)? != node.cluster {
             return Err(IdentityError::Malformed(
-                "the certificate belongs to a different cluster than its authority",
+                "the certificate and its CA belong to different clusters",
             ));
         }
         let pair = rcgen::KeyPair::try_from(&key)

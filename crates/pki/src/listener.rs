@@ -1,8 +1,7 @@
 //! TLS for external clients, which connect over HTTPS and are not cluster members.
 //!
-//! The certificate comes from an authority that the clients trust, and identifies only the server.
-//! Clients authenticate with each request. The certificate is usually replaced every few weeks,
-//! which does not require a restart.
+//! The certificate is issued by a CA that clients trust and authenticates only the server; clients
+//! authenticate per request. It can be rotated without a restart.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Names in certificates.
+//! Cluster, role and node names, as encoded in certificates.
 
 use std::fmt;
 
@@ -49,8 +49,8 @@ impl fmt::Display for PeerRole {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidNodeId {
     #[error(
-        "a node name has 1 to 63 characters (a-z, 0-9, '-', '_' and '.') and begins with a letter \
-         or digit"
+        "a node name must be 1 to 63 characters long (a-z, 0-9, '-', '_' and '.') and begin with \
+         a letter or digit"
     )]
     Name,
     #[error("not a node URI")]

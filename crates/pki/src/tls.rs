@@ -1,4 +1,4 @@
-//! TLS between members, and for enrolling processes.
+//! TLS for member-to-member connections and for enrollment.
 //!
 //! Only TLS 1.3 is used. Sessions are not resumed, because a resumed session could outlive its
 //! certificate. The ALPN protocol determines the purpose of a connection. If a client offers only
@@ -68,7 +68,7 @@ pub enum AcceptError {
     TooSlow,
     #[error("the peer offers no protocol that this listener supports")]
     NoCommonProtocol,
-    #[error("the peer's certificate does not name a member")]
+    #[error("the peer's certificate does not identify a cluster member")]
     Nameless,
 }
 
@@ -80,7 +80,7 @@ pub enum ConnectError {
     TooSlow,
     #[error("the peer does not support the protocol")]
     NoCommonProtocol,
-    #[error("the peer's certificate does not name a member")]
+    #[error("the peer's certificate does not identify a cluster member")]
     Nameless,
     #[error("expected a peer with the role {wanted}, but found {found}")]
     WrongRole { wanted: PeerRole, found: NodeId },
@@ -98,7 +98,7 @@ pub enum Accepted<IO> {
     Stranger(server::TlsStream<IO>),
 }
 
-/// Identifies this process to others and verifies their identities. Clones share one identity.
+/// Mutual TLS configuration for this process. Clones share the same identity.
 #[derive(Debug, Clone)]
 pub struct Tls(Arc<RwLock<Arc<Configs>>>);
 

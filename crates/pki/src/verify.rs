@@ -251,8 +251,8 @@ pub(crate) fn cluster_of(authority: &CertificateDer<'_>) -> Result<ClusterId, Id
     with_only_uri(authority, NodeId::parse_cluster_uri)
 }
 
-/// Reads the name in a certificate, and fails unless there is exactly one. If there were two names,
-/// programs could disagree about the holder's identity.
+/// Reads the certificate's identity URI, failing unless there is exactly one. Multiple URIs would
+/// make the holder's identity ambiguous.
 fn with_only_uri<T>(
     certificate: &CertificateDer<'_>,
     read: impl FnOnce(&str) -> Option<T>,

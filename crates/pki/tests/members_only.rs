@@ -29,9 +29,8 @@ fn tls(ca: &ClusterCa, role: PeerRole) -> Tls {
     Tls::new(member(ca, role, now(), DAY)).expect("configures")
 }
 
-/// Returns the peer that the listener accepted, and what the client could read after the handshake.
-/// In TLS 1.3, the client's handshake succeeds even if the listener refuses the client. The client
-/// finds out only when it reads.
+/// Returns the peer as seen by the listener, and the result of the client's first read. In TLS 1.3,
+/// a rejected client completes its handshake and sees the error only when it reads.
 async fn meet(
     server: &Tls,
     client: &Tls,

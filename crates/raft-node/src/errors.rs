@@ -9,8 +9,7 @@ use types::{Endpoint, GroupId, MemberId};
 /// Error opening a log or state machine.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// The log is damaged: some of its bytes have changed since they were synced. Opening the log
-    /// has not modified it.
+    /// The log is corrupt: synced data has changed on disk. The files were left untouched.
     #[error(
         "{}: damaged at byte {offset}: {what}; inspect it with `trioxide repair wal --dir {}`",
         file.display(),
@@ -19,7 +18,7 @@ pub enum OpenError {
     Damaged { dir: PathBuf, file: PathBuf, offset: u64, what: String },
     /// A segment is missing. `trioxide repair wal` refuses to repair such a log, because it would
     /// have to remove all entries after the gap as well.
-    #[error("{}: the log segment before this one is missing", path.display())]
+    #[error("{}: the preceding log segment is missing", path.display())]
     MissingSegment { path: PathBuf },
     /// The log, the state and the configuration do not match: for example, a log without its state,
     /// or a directory that belongs to another member.

@@ -39,7 +39,7 @@ pub struct Proposed {
     pub answer: Bytes,
 }
 
-/// Components of a member.
+/// Dependencies for constructing a group member.
 pub(crate) struct Parts {
     pub(crate) raft: Raft,
     pub(crate) adapter: MachineAdapter,
@@ -65,7 +65,8 @@ struct Inner {
     /// number of calls in flight is limited elsewhere.
     readers: mpsc::UnboundedSender<Reader>,
     leadership: watch::Receiver<Leadership>,
-    /// Term of the last successful round of [`reads`] in this process, or zero.
+    /// Term in which [`reads`] last confirmed leadership, or zero if it has not done so since
+    /// startup.
     confirmed_term: AtomicU64,
     /// Index of the last flushed entry.
     durable: AtomicU64,
@@ -100,7 +101,7 @@ const MAX_LAG: Duration = Duration::from_secs(5);
 
 /// How to proceed after a failed write or read.
 enum Refusal {
-    /// Not applied, but worth retrying soon: the leader is waiting for its first majority, or an
+    /// Not applied, but worth retrying soon: the leader has not yet heard from a quorum, or an
     /// election is in progress.
     Retry,
     Final(ProposeError),
@@ -147,8 +148,8 @@ impl Group {
         group
     }
 
-    /// Starts an election immediately if this member is the only one, instead of waiting for the
-    /// election timeout.
+    /// In a single-member group, starts an election immediately instead of waiting for the election
+    /// timeout.
     pub(crate) async fn elect_if_single(&self) {
         if self.is_alone()
             && let Err(error) = self.0.raft.trigger().elect(false).await
@@ -157,7 +158,7 @@ impl Group {
         }
     }
 
-    /// Whether this member is a majority on its own.
+    /// Whether this member alone forms a quorum.
     fn is_alone(&self) -> bool {
         let metrics = self.0.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -286,9 +287,8 @@ impl Group {
         u32::try_from(units).unwrap_or(u32::MAX)
     }
 
-    /// Returns the time at which to stop waiting for a leader: one election timeout from now, but
-    /// not after the deadline. The caller should then try another member, which may know the
-    /// leader.
+    /// Returns the deadline for finding a leader: one election timeout from now, capped at
+    /// `deadline`. Once it passes, the caller should try another member, which may know the leader.
     fn leader_deadline(&self, deadline: Instant) -> Instant {
         deadline.min(Instant::now() + self.0.config.timings.election.end)
     }

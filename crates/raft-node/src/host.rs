@@ -165,11 +165,12 @@ impl RaftHost {
                 Err(mismatch(format!("the log belongs to {}, not to {me}", MemberId(head.me))))
             }
             Some(head) if progress.applied < head.purged => Err(mismatch(format!(
-                "the state ends at entry {}, but the log begins after it",
+                "the state machine has only applied up to entry {}, leaving a gap before the log",
                 progress.index()
             ))),
             Some(_) => Ok(progress),
-            // The member lost its votes with its log, so it must not vote again under the same id.
+            // Losing the log also lost the member's vote history, so it must not vote again under
+            // the same id.
             None if progress.applied.is_some() => Err(mismatch(format!(
                 "the state contains entries up to {}, but the log is missing; delete the state to \
                  let the member join again",
@@ -182,9 +183,9 @@ impl RaftHost {
         }
     }
 
-    /// If a log repair has removed this member's latest votes, raises the term of its vote to the
-    /// term of its last entry. Otherwise, the member could become leader in an older term, and the
-    /// terms in its log would decrease.
+    /// Raises the stored vote's term to that of the last log entry, in case a log repair removed
+    /// newer votes. Otherwise this member could become leader in an older term and append entries
+    /// with decreasing terms.
     async fn restore_vote(&self, group: GroupId, progress: &Progress) -> Result<(), OpenError> {
         let wal = &self.0.wal;
         let Some(last) = progress.applied.max(wal.extent(group).last) else { return Ok(()) };

@@ -9,8 +9,8 @@
 //! Invariants:
 //! - A reply is sent only after its entry has been synced to the logs of a majority and this member
 //!   has applied the entry in memory.
-//! - The state machine's storage is at most one flush behind. The log keeps every entry that this
-//!   storage lacks.
+//! - The state machine's storage is at most one flush behind. The log retains every unflushed
+//!   entry.
 //! - Only one thread writes the log. A failed write or sync terminates the process
 //!   ([`RaftHost::failed`]) and is never retried.
 //! Each request id is applied only once. Retries receive the original reply.

@@ -38,8 +38,8 @@ pub trait StateMachine: Send + Sync + 'static {
     /// the entries by then. `progress` describes the state after the batch.
     fn apply(&self, batch: &[Entry<'_>], progress: Progress) -> Result<Vec<Bytes>, StorageFault>;
 
-    /// Makes everything that was applied before the call durable, together with its progress, and
-    /// returns the last durable index. The log is purged only up to this index.
+    /// Persists all previously applied entries along with the apply progress, and returns the last
+    /// durable index. The log is never purged past this index.
     fn flush(&self) -> Result<LogIndex, StorageFault>;
 
     /// Pins the current state, so that it can be sent to another member. It includes at least

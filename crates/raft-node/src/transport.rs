@@ -95,7 +95,7 @@ struct Links {
 
 struct Process {
     service: Arc<dyn Service>,
-    /// Shuts down when the simulated process exits, which breaks its connections.
+    /// Triggered when the simulated process exits, to break its connections.
     connections: Shutdown,
 }
 
@@ -110,7 +110,7 @@ impl fmt::Debug for LocalNetwork {
 }
 
 impl LocalNetwork {
-    /// Returns the transport for a process with this role at `me`.
+    /// Returns the transport for a process with the given role and the endpoint `me`.
     pub fn transport(&self, me: Endpoint, role: PeerRole) -> Arc<dyn RaftTransport> {
         Arc::new(LocalTransport { network: self.clone(), me, role })
     }

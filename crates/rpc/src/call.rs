@@ -30,7 +30,7 @@ pub struct CallContext {
     /// Idempotency key. All attempts of a request have the same ID, so a retry gets the reply to
     /// the first attempt.
     pub request_id: RequestId,
-    /// Time after which the caller no longer waits for the reply.
+    /// Deadline at which the caller stops waiting for the reply.
     pub deadline: Instant,
     pub peer: Peer,
 }

@@ -82,7 +82,7 @@ struct Waiting {
 enum Stage {
     /// Waiting for the writer. If the caller gives up first, the request is never written.
     Queued,
-    /// Being written. If the connection ends now, the peer has not received all of it.
+    /// Partially written. If the connection drops now, the peer cannot have the complete request.
     Begun,
     /// Completely written to the stream.
     Handed,
@@ -249,7 +249,7 @@ impl Connection {
         let mut reading = std::pin::pin!(self.read(&mut reader, ping));
         let end = tokio::select! {
             end = &mut reading => end,
-            // The peer may have sent something that has not been read yet, for example a goodbye.
+            // There may still be unread data from the peer, such as a goodbye frame.
             cut = self.write(&mut write, &mut requests, pings) => {
                 match timeout(GOODBYE_TIMEOUT, reading).await {
                     Ok(End::Goodbye) => End::Goodbye,
@@ -294,7 +294,7 @@ impl Connection {
                         // enough.
                         let _ = ping.try_send(nonce);
                     }
-                    Verdict::Dead => return End::Cut("the peer does not respond".to_owned()),
+                    Verdict::Dead => return End::Cut("the peer is not responding".to_owned()),
                 },
             }
         }
@@ -365,7 +365,7 @@ impl Connection {
         }
     }
 
-    /// Encodes the requests whose callers are still waiting.
+    /// Encodes the queued requests, skipping any that their callers have abandoned.
     fn begin(&self, next: &[Queued], batch: &mut Batch, begun: &mut Vec<u64>) {
         let now = Instant::now();
         let mut calls = self.calls.lock();

@@ -46,7 +46,7 @@ const AVOIDED_FOR: Duration = Duration::from_secs(1);
 /// configured member, so that a peer cannot redirect calls elsewhere.
 pub struct LeaderCaller {
     members: Vec<(Endpoint, Arc<dyn Caller>)>,
-    /// Index of the member that responded last.
+    /// Index of the member that most recently responded.
     leader: AtomicUsize,
     entropy: Arc<dyn Entropy>,
 }
@@ -72,7 +72,7 @@ impl LeaderCaller {
     }
 }
 
-/// Member that did not respond to the last attempt, and when.
+/// Index of the member that last failed to respond, and the time of that failure.
 #[derive(Default)]
 struct Unanswered(Option<(usize, Instant)>);
 
@@ -106,11 +106,12 @@ struct RetryState {
     tries: u32,
     /// Number of consecutive members that were unavailable.
     unavailable: usize,
-    /// Number of consecutive attempts without a result. After a full round, the call backs off.
+    /// Number of consecutive unsuccessful attempts. The call backs off once every member has been
+    /// tried.
     fruitless: usize,
     rounds: u32,
-    /// Reason why the outcome of an attempt is unknown. If there was such an attempt, the call may
-    /// have been applied, regardless of what later attempts return.
+    /// Set once any attempt ends with an unknown outcome, and holds the reason. From then on, the
+    /// call may have been applied regardless of what later attempts return.
     maybe_applied: Option<String>,
     last: NotApplied,
 }

@@ -56,8 +56,8 @@ impl Default for PoolOptions {
 
 /// Backoff after the first failed connection attempt. It doubles with each further failure.
 const BACK_OFF: Duration = Duration::from_millis(50);
-/// Maximum backoff. It is short, because calls fail during the backoff even if the process is
-/// available again.
+/// Maximum backoff. Kept short because calls fail fast during the backoff, even if the peer has
+/// recovered.
 const MAX_BACK_OFF: Duration = Duration::from_secs(1);
 
 /// A process's outgoing connections, shared by all clones. They are closed when the given shutdown
@@ -224,7 +224,7 @@ impl Link {
                 self.endpoint
             ))),
             Err(_) => Err(NotApplied::Unreachable(format!(
-                "{}: still connecting at the deadline",
+                "{}: timed out waiting for a connection",
                 self.endpoint
             ))),
         }

@@ -421,7 +421,7 @@ fn limit_reply(outcome: Result<Reply, CallFault>, max_reply: usize) -> Result<Re
     match &outcome {
         Ok(Reply::Done(body) | Reply::Rejected(body)) if reply_length(body.len()) > max_reply => {
             Err(CallFault::Unknown(format!(
-                "the reply is {} bytes, more than the caller accepts",
+                "the reply is {} bytes, which exceeds the caller's limit",
                 body.len()
             )))
         }

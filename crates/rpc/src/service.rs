@@ -34,7 +34,7 @@ pub trait Caller: Send + Sync + 'static {
     /// Resolves when the connection to the service has ended or cannot be established. A process
     /// that dies closes its connections, so this reports its death long before a timeout.
     ///
-    /// For a caller without a connection, the future never resolves.
+    /// The future never resolves for a `Caller` implementation that has no underlying connection.
     async fn disconnected(&self) {
         std::future::pending().await
     }

@@ -11,7 +11,7 @@
 //! ```
 //!
 //! - All numbers are big-endian. The length does not include the length field itself.
-//! - Each direction begins with a hello frame, and contains only one.
+//! - Each side sends exactly one hello frame, before any other frame.
 //! - The status of a reply is 0 (done), 1 (rejected), 2 (not applied) or 3 (unknown).
 //! - A pong answers the ping with the same nonce.
 //! - A goodbye is the last frame that a service sends. It means that the service has replied to
@@ -108,9 +108,8 @@ pub(crate) struct Request {
     pub(crate) call: u64,
     pub(crate) method: MethodId,
     pub(crate) request_id: RequestId,
-    /// Sent as the remaining time. The sender calculates it when it writes the request, and the
-    /// receiver adds it to its own time when it reads the request. The clocks of the two ends are
-    /// therefore never compared.
+    /// Encoded as the time remaining when the request is written. The receiver adds that duration
+    /// to its own clock, so clock skew does not matter.
     pub(crate) deadline: Instant,
     pub(crate) body: Bytes,
 }
@@ -323,9 +322,7 @@ fn outcome_from_wire(status: u8, body: Bytes) -> Result<Result<Reply, CallFault>
             Ok(WireNotApplied::Unavailable(why)) => NotApplied::Unavailable(why),
             // Even if a newer version sends an unknown reason, the status alone proves that the
             // call was not applied.
-            Err(_) => {
-                NotApplied::Unavailable("for a reason not recognized by this version".to_owned())
-            }
+            Err(_) => NotApplied::Unavailable("for a reason unknown to this version".to_owned()),
         })),
         3 => Err(CallFault::Unknown(String::from_utf8_lossy(&body).into_owned())),
         other => return Err(FrameError::UnknownStatus(other)),

@@ -23,8 +23,8 @@ pub trait Clock: Send + Sync + fmt::Debug {
     /// restarts. Two readings of [`Self::steady`] are comparable only if this ID is the same.
     fn boot(&self) -> u64;
 
-    /// Returns how far the machine's own clock is ahead of [`Self::now`]. This is zero unless
-    /// [`Self::now`] returns a time that several machines have agreed on.
+    /// Returns how far the local clock is ahead of [`Self::now`]. Nonzero only when [`Self::now`]
+    /// follows cluster time.
     fn ahead_ms(&self) -> i64 {
         0
     }

@@ -1,7 +1,7 @@
 //! Infrastructure for every process: clocks, random numbers, shutdown and background services.
 //!
-//! Cores do not use this package. Roles receive these components as constructor arguments, so that
-//! a simulation can replace them.
+//! Core packages do not depend on this crate. Its components are injected into each role, so that
+//! simulations can substitute their own.
 
 mod clock;
 mod entropy;

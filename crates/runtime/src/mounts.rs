@@ -75,8 +75,8 @@ fn find_missing(path: &Path, fstab: &[u8], mounts: &[u8]) -> Option<PathBuf> {
     };
     let expected = deepest(column(fstab, 1))?;
     let mounted = deepest(column(mounts, 4))?;
-    // The path belongs to the file system with the deepest mount point above it. If fstab lists an
-    // even deeper mount point, nothing is mounted there.
+    // The path resides on the mount with the longest matching prefix. If fstab lists a longer
+    // match, that file system is not mounted.
     (expected.components().count() > mounted.components().count()).then_some(expected)
 }
 

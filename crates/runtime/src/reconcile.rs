@@ -85,7 +85,7 @@ impl Reconcilers {
         Self { clock, shutdown, services: Arc::default() }
     }
 
-    /// Runs `service` until shutdown, with a `pause` after each pass that leaves no work.
+    /// Runs `service` until shutdown, sleeping for `pause` whenever it runs out of work.
     pub fn start<S: Reconcile>(&self, service: S, pause: Duration) {
         self.start_named(S::NAME.to_owned(), service, pause);
     }
@@ -151,7 +151,7 @@ impl Service {
             }
             Ok(Err(PassError::NotLeader)) => {
                 *failures_in_a_row = 0;
-                debug!(service = S::NAME, "not leading, pass skipped");
+                debug!(service = S::NAME, "skipping pass: not the leader");
                 return Some(pause);
             }
             Ok(Err(error @ PassError::Failed(_))) => {

@@ -27,8 +27,8 @@ pub struct Shutdown {
 }
 
 impl Shutdown {
-    /// Returns a child shutdown for a subsystem. The child can be triggered independently, and is
-    /// always triggered along with its parent.
+    /// Returns a child shutdown signal for a subsystem. Triggering the parent also triggers the
+    /// child, but not vice versa.
     pub fn child(&self) -> Self {
         Self { token: self.token.child_token(), tasks: TaskTracker::new() }
     }

@@ -1,4 +1,4 @@
-//! Ordered key-value tables: the storage that a core reads and writes.
+//! Ordered key-value tables, the storage interface for the state machine cores.
 //!
 //! A core's `apply` gets `&mut impl WriteTables` and no other access to storage. `raft-node`
 //! implements the traits for its tables in memory and in redb, and tests use [`MemoryTables`]. Rows
@@ -10,8 +10,8 @@ mod record;
 pub use memory::MemoryTables;
 pub use record::{decode, encode};
 
-/// One of a core's tables. Its number is persisted and must never be reused. Its name is only for
-/// display.
+/// Identifies a state machine table. The number is persisted and must never be reused; the name is
+/// only for display.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Table {
     pub id: u8,

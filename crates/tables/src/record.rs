@@ -9,7 +9,7 @@ use crate::StorageFault;
 /// # Panics
 /// Never, because writing to memory cannot fail.
 pub fn encode<T: Encode<()>>(value: &T) -> Vec<u8> {
-    // Preallocate, because almost every value would outgrow the smallest capacities.
+    // Preallocate to skip the first few reallocations, which almost every value would need.
     let mut bytes = Vec::with_capacity(64);
     #[expect(clippy::expect_used, reason = "writing to a Vec cannot fail")]
     minicbor::encode(value, &mut bytes).expect("writing to a Vec cannot fail");

@@ -36,8 +36,8 @@ const BANNED_CRATES: &[&str] = &[
     "metrics",
 ];
 
-/// Other packages that must follow these rules: cores depend on them, or they make decisions based
-/// on a core's rows.
+/// Non-core packages that must also be deterministic, because a core depends on them or they make
+/// decisions from a core's tables.
 const PURE: &[&str] = &["bucket-config", "om-access", "om-policy", "om-types"];
 
 fn cores(workspace: &Workspace) -> impl Iterator<Item = (&String, &crate::workspace::Package)> {

@@ -1,15 +1,15 @@
 //! Checks the dependencies between the packages of the workspace.
 //!
-//! `types` depends on no other package. A core depends on `types` and `tables`, and an api on
-//! `types` and `rpc`. A role depends on its own core and api. It depends on other roles only
-//! through their api packages, along gateway → om → scm ← datanode ← gateway, so that roles can be
-//! started and upgraded in a fixed order. Only `server` depends on all roles.
+//! Layering rules: `types` has no workspace dependencies. Core packages depend on `types` and
+//! `tables`, and API packages on `types` and `rpc`. Each role depends on its own core and API
+//! packages, and on other roles only through their APIs (gateway → om → scm ← datanode ← gateway),
+//! so that roles can be started and upgraded in a fixed order. Only `server` depends on all roles.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::workspace::Workspace;
 
-/// Each package, and the workspace packages on which its code may depend.
+/// Allowed workspace dependencies for each package.
 const EDGES: &[(&str, &[&str])] = &[
     ("types", &[]),
     ("tables", &["types"]),
@@ -20,7 +20,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("web-client", &[]),
     ("rpc", &["types", "runtime", "pki"]),
     ("raft-node", &["types", "tables", "runtime", "rpc"]),
-    // Values that callers send and the OM stores. Both sides use the same types.
+    // Types shared by the OM's API and its tables.
     ("om-types", &["types", "bucket-config"]),
     ("om-api", &["types", "rpc", "bucket-config", "om-types"]),
     ("om-policy", &["types"]),
@@ -127,10 +127,10 @@ const EDGES: &[(&str, &[&str])] = &[
     ("tidy", &[]),
 ];
 
-/// Additional shared packages on which all tests may depend.
+/// Packages that any package may use as a dev-dependency.
 const TESTS_MAY_KNOW: &[&str] = &["types", "tables", "runtime", "pki", "rpc", "raft-node"];
-/// Cores on which the tests of `server` may depend, so that they can check the cores' invariants in
-/// a whole cluster.
+/// Core packages that `server` may use as dev-dependencies, to check their invariants in cluster
+/// tests.
 const TESTS_OF_SERVER_MAY_KNOW: &[&str] = &["om-core", "scm-core", "datanode-core", "gateway-core"];
 
 fn allowed() -> BTreeMap<&'static str, BTreeSet<&'static str>> {
@@ -202,7 +202,7 @@ fn the_packages_and_their_tests_have_no_cycle() {
     assert_eq!(cycle(workspace.packages.keys().map(String::as_str), knows), None);
 }
 
-/// Returns the packages or modules that form a dependency cycle, if there is one.
+/// Returns one dependency cycle among the packages or modules, if any exists.
 pub(crate) fn cycle<'a>(
     names: impl Iterator<Item = &'a str>,
     knows: impl Fn(&str) -> Vec<&'a str>,

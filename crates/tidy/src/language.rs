@@ -17,7 +17,7 @@ const PREPOSITIONS: &[&str] = &["With", "For", "From", "By", "In", "On", "At", "
 /// Words that have a plainer alternative.
 const BANNED_WORDS: &[&str] = &["anew", "whoever", "somebody"];
 
-/// Words that no name may contain, because the field has a standard term for each.
+/// Words banned from identifiers because a standard term exists for each.
 const BANNED_IN_NAMES: &[&str] = &[
     "anew",
     "census",
@@ -129,7 +129,8 @@ fn prose_length(text: &str) -> Option<usize> {
     Some(end + 2)
 }
 
-/// Removes comments and strings, but keeps line breaks. Each line of a raw string leaves a `"`.
+/// Strips comments and string literals, preserving line breaks. Each line of a raw string is
+/// replaced with a `"`.
 fn code_only(mut text: &str) -> String {
     let mut code = String::new();
     while let Some(first) = text.chars().next() {
@@ -199,7 +200,7 @@ fn banned_names(text: &str) -> Vec<(usize, String)> {
 
 /// Applies a rule to all source files and prints its findings. Fails if there are any.
 ///
-/// The rule returns the line number and the text of each finding in a file.
+/// Applies `rule` to each file. The rule returns the line number and text of every violation.
 fn check(rule: impl Fn(&str) -> Vec<(usize, String)>) {
     let workspace = Workspace::read();
     let mut count = 0;

@@ -29,11 +29,11 @@ struct RawDependency {
 #[derive(Debug)]
 pub(crate) struct Package {
     pub(crate) folder: PathBuf,
-    /// Workspace packages on which this package's code depends.
+    /// Workspace dependencies, excluding dev-dependencies.
     pub(crate) knows: BTreeSet<String>,
-    /// Workspace packages on which this package's tests depend.
+    /// Workspace dev-dependencies.
     pub(crate) tests_know: BTreeSet<String>,
-    /// External crates on which this package's code depends.
+    /// Third-party dependencies, excluding dev-dependencies.
     pub(crate) foreign: BTreeSet<String>,
 }
 

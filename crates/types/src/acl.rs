@@ -73,7 +73,7 @@ impl AclGroup {
         Self::ALL.into_iter().find(|group| group.uri() == uri)
     }
 
-    /// Returns whether S3 considers an ACL public if it grants access to this group.
+    /// Returns whether a grant to this group makes an ACL public, as S3 defines it.
     pub fn is_public(self) -> bool {
         matches!(self, Self::AllUsers | Self::AuthenticatedUsers)
     }

@@ -10,9 +10,8 @@ use crate::{BucketName, InvalidName, VolumeName};
 
 /// Identifies a bucket by volume and name, regardless of the requester's own volume.
 ///
-/// Its text form is `volume:name`, or the name alone for volume `s3v`. Its encoding on the wire and
-/// in table rows is the same text, so data that was written before volumes existed can still be
-/// decoded.
+/// Formatted as `volume:name`, or just `name` in volume `s3v`. The same string is used on the wire
+/// and in table rows, so data that predates volumes still decodes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BucketPath {
     /// `None` means `s3v`. That volume is never stored as `Some`.
@@ -101,7 +100,7 @@ impl BucketAddress {
         &self.name
     }
 
-    /// Resolves the address for a client whose own volume is `home`.
+    /// Resolves the address, using `home` as the default volume.
     pub fn within(&self, home: &VolumeName) -> BucketPath {
         let volume = self.volume.as_ref().unwrap_or(home);
         BucketPath {

@@ -91,7 +91,7 @@ pub struct BlockLocation {
     /// block.
     #[n(3)]
     pub length: u64,
-    /// Opaque to everyone except its issuer and the datanodes.
+    /// Block access token, opaque to all but its issuer and the datanodes.
     #[n(4)]
     #[cbor(with = "crate::block::token_bytes")]
     pub token: Bytes,

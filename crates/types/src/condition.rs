@@ -30,7 +30,7 @@ pub enum Precondition {
 }
 
 impl Precondition {
-    /// Returns the equivalent condition on the source of a copy or rename.
+    /// Returns the equivalent precondition for a copy or rename source.
     #[must_use]
     pub fn of_source(self) -> Self {
         match self {

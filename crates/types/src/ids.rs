@@ -60,7 +60,7 @@ impl BucketId {
     }
 }
 
-/// Identifies a request across retries: a retry gets the reply to the first attempt.
+/// Identifies a request across retries, so that a retry receives the original reply.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct RequestId {
     #[n(0)]
@@ -74,8 +74,8 @@ impl RequestId {
         Self { high: (value >> 64) as u64, low: value as u64 }
     }
 
-    /// Returns the ID of the originating client request. Internal calls made for this request have
-    /// IDs that differ from it only in the last 24 bits.
+    /// Returns the ID of the originating client request. Internal calls inherit that ID and vary
+    /// only its last 24 bits.
     pub fn of_client(self) -> Self {
         Self { low: self.low & !0xff_ffff, ..self }
     }

@@ -29,8 +29,8 @@ pub struct Retention {
 pub struct ObjectLock {
     #[n(0)]
     pub retention: Option<Retention>,
-    /// `None` if it was never set. The version then has no legal hold, and S3 responses omit the
-    /// setting.
+    /// Legal hold status. `None` if it was never set, in which case no hold applies and S3
+    /// responses omit the field.
     #[n(1)]
     pub legal_hold: Option<bool>,
 }

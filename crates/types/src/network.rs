@@ -33,13 +33,13 @@ impl Network {
         is_v4 == self.is_v4 && number & mask(self.bits, width) == self.address
     }
 
-    /// Returns whether the network contains every address of its family.
+    /// Returns whether the network spans the entire IPv4 or IPv6 address space.
     pub fn is_everything(&self) -> bool {
         self.bits == 0
     }
 
-    /// Returns whether S3 treats a policy as public if it allows access from this network. That is
-    /// the case for prefixes shorter than 8 bits (IPv4) or 32 bits (IPv6).
+    /// Returns whether this network is broad enough for S3 to consider it public: a prefix shorter
+    /// than /8 (IPv4) or /32 (IPv6).
     pub fn is_very_broad(&self) -> bool {
         self.bits < if self.is_v4 { 8 } else { 32 }
     }

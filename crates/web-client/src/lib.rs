@@ -26,7 +26,7 @@ pub use rustls::CertificateError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum WebError {
-    #[error("{0} is not the address of a web server: use an http:// or https:// URL")]
+    #[error("{0} is not a valid web address: use an http:// or https:// URL")]
     Address(String),
     #[error("cannot read the certificates in {0}: {1}")]
     Certificates(PathBuf, String),
@@ -102,8 +102,8 @@ impl WebClient {
         let mut tcp = HttpConnector::new();
         // Allow `https` URLs, because the TLS connector that wraps this one passes them through.
         tcp.enforce_http(false);
-        // The request head and body are separate writes. With Nagle's algorithm, the second would
-        // wait until the server acknowledges the first.
+        // The request headers and body are written separately. Nagle's algorithm would delay the
+        // body until the headers were acknowledged.
         tcp.set_nodelay(true);
         let http = Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())

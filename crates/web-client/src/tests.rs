@@ -53,7 +53,7 @@ async fn post(client: &WebClient, authority: &str) -> Result<Response<Bytes>, We
     client.send(request.body(Full::from("body")).expect("a request"), LIMITS).await
 }
 
-/// Sends a GET request to a server that sends this response and closes the connection.
+/// Sends a GET to a stub server that replies with `answer` and closes the connection.
 async fn answered(answer: &'static str) -> (Result<Response<Bytes>, WebError>, String) {
     let (listener, authority) = listen().await;
     let server = tokio::spawn(async move {
@@ -171,7 +171,7 @@ async fn a_connection_is_reused_and_replaced_after_the_server_closed_it() {
     let client = WebClient::new(&[]).expect("a client");
     for _ in 0..4 {
         assert_eq!(post(&client, &authority).await.expect("an answer").status(), 200);
-        // The client must notice that the server has closed the connection.
+        // Give the client time to notice that the server closed the connection.
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     server.await.expect("three connections for four requests");
@@ -221,7 +221,7 @@ async fn idle_connections_are_limited_in_number_and_time() {
     let server = tokio::spawn(async move {
         let (mut one, _) = listener.accept().await.expect("a client");
         let (mut other, _) = listener.accept().await.expect("a client");
-        // Both requests are in progress, so both connections become idle afterwards.
+        // The two requests overlap, which leaves two idle connections in the pool.
         tokio::join!(receive(&mut one), receive(&mut other));
         one.write_all(OK.as_bytes()).await.expect("taken");
         other.write_all(OK.as_bytes()).await.expect("taken");

@@ -1,4 +1,4 @@
-//! Calls to a single datanode.
+//! Interface for calling a single datanode.
 
 use std::io;
 
@@ -9,7 +9,7 @@ use minicbor::{Decode, Encode};
 use rpc::{CallContext, CallError};
 use types::{BlockId, ContainerId, PipelineId, Replica};
 
-/// Stream of bytes. If it ends with an error, only part of the content has arrived.
+/// Byte stream. An error means that the content was truncated.
 pub type ByteStream = BoxStream<'static, io::Result<Bytes>>;
 
 /// Size of a chunk. Each chunk of a block has its own checksum, so a range can be verified without
@@ -26,7 +26,7 @@ pub const MAX_INLINE_BLOCK: usize = 128 * 1024;
 #[cbor(transparent)]
 pub struct ChunkChecksums(pub Vec<u32>);
 
-/// Sends the data of a large block to one replica. The `put` that commits the block follows later.
+/// Request to stream a large block's data to one replica. A later `put` commits the block.
 #[derive(Debug, Clone)]
 pub struct WriteBlock {
     pub block: BlockId,
@@ -128,7 +128,7 @@ pub enum WriteRejected {
     #[n(3)]
     #[error("the block already exists")]
     Exists,
-    /// The client sent more bytes than the token allows or a block can hold.
+    /// The data exceeds the token's length limit or the maximum block size.
     #[n(4)]
     #[error("the block is too long")]
     TooLong,

@@ -17,8 +17,7 @@ pub struct ClientConfig {
     /// Maximum number of bytes that are queued for one replica. A block's queues share their
     /// buffers, so a write uses about this much memory in total.
     pub lane_bytes: usize,
-    /// Total time that a block's writer waits for slow replicas while a majority is ready for more
-    /// data.
+    /// Per-block time budget for waiting on slow replicas once a majority is ready for more data.
     pub lag_timeout: Duration,
     /// Maximum number of bytes buffered per block for replay. If a block within this limit fails,
     /// its data can be rewritten to a new block.
@@ -28,8 +27,8 @@ pub struct ClientConfig {
     /// Timeout for sending a whole streamed block. It is long, because the data arrives only as
     /// fast as the client uploads it. The gateway aborts uploads that are too slow.
     pub write_timeout: Duration,
-    /// Stall timeout: a block write fails if no majority of its replicas accepts data for this
-    /// long.
+    /// Stall timeout: a block write fails if it cannot make progress on a majority of the replicas
+    /// for this long.
     pub write_stall: Duration,
     /// Stall timeout: a read fails over to another replica if no data arrives for this long.
     pub read_stall: Duration,
@@ -155,7 +154,7 @@ pub(crate) struct DatanodeHints {
     answers: Cache<DatanodeId, Instant>,
 }
 
-/// Maximum number of entries in each cache, far more than a cluster has pipelines or datanodes.
+/// Capacity of each cache, far above the number of pipelines or datanodes in a cluster.
 const MAX_REMEMBERED: usize = 4096;
 
 impl Default for DatanodeHints {

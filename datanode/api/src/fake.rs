@@ -23,13 +23,13 @@ pub(crate) enum Behavior {
     Away,
     /// Accepts calls and bytes, but never responds.
     Stuck,
-    /// Responds to a put or a read after this time.
+    /// Delays put and read responses by this duration.
     Slow(Duration),
     /// Fails in the middle of a write or a read, after this number of bytes.
     BreaksAfter(u64),
     /// Has a damaged byte at this offset of the block. Reads that begin after it succeed.
     DamagedAt(u64),
-    /// Hangs after this number of bytes: sends and accepts nothing more, but returns no error.
+    /// Hangs after transferring this many bytes, without returning an error.
     SilentAfter(u64),
     /// Ends a read early, without an error. The value is the number of missing bytes.
     ShortBy(u64),

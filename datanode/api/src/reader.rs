@@ -100,7 +100,8 @@ impl ObjectReader {
         let piece = match self.prefetch.take() {
             Some(mut prefetch) => match (&mut prefetch.0).await {
                 Ok(opened) => return opened.map(Some),
-                // The task has panicked or the runtime is stopping. Try to open the piece here.
+                // The prefetch task panicked or the runtime is shutting down. Fall back to opening
+                // the piece directly.
                 Err(_) => prefetch.1.clone(),
             },
             None => match self.waiting.pop_front() {
@@ -176,8 +177,8 @@ impl OpenPiece {
         self.piece.length - self.done
     }
 
-    /// Returns how long to wait for a datanode that does not respond to any reader. The wait is
-    /// shorter if there are other replicas to ask.
+    /// Returns the timeout for a datanode that has stopped responding to all readers. It is shorter
+    /// if other replicas remain to be tried.
     fn silence(&self) -> Duration {
         let has_others = self.rounds == 1 && !self.untried.is_empty();
         if has_others { self.client.config.read_silence } else { self.client.config.read_stall }

@@ -63,7 +63,12 @@ impl ChunkSummer {
         self.end();
         let sums = ChunkChecksums(self.sums);
         // `push` ends a chunk as soon as it is full, and `end` ends the last one.
-        assert!(sums.fit(self.length), "{} bytes have {} checksums", self.length, sums.0.len());
+        assert!(
+            sums.fit(self.length),
+            "checksum count mismatch: {} bytes, {} checksums",
+            self.length,
+            sums.0.len()
+        );
         sums
     }
 

@@ -38,8 +38,8 @@ pub struct BlockFailed {
     pub replay: Replay,
 }
 
-/// Reason why a block could not be written. In all cases, the caller can write the data to another
-/// block if `BlockFailed::replay` still contains it.
+/// Cause of a failed block write. The caller can always retry with another block, provided that
+/// `BlockFailed::replay` still holds the data.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BlockFailure {
     #[error("too few replicas accepted the data; last error: {0}")]
@@ -136,8 +136,8 @@ impl BlockWriter {
         }
     }
 
-    /// Writes bytes from the front of `data` until the block is full, and removes them from `data`.
-    /// Waits until a majority of the lanes has room for them.
+    /// Consumes bytes from `data` until the block is full. Waits until a majority of the replica
+    /// streams have buffer space.
     pub async fn push(&mut self, data: &mut Bytes) -> Result<(), BlockFailed> {
         let remaining = usize::try_from(self.remaining()).unwrap_or(usize::MAX);
         let mut taken = data.split_to(data.len().min(remaining));
@@ -339,7 +339,8 @@ struct Streaming {
     length: u64,
     /// Remaining time budget for waiting on slow replicas of this block.
     lag_budget: Duration,
-    /// Stall timeout: the write fails if no majority of the replicas accepts data for this long.
+    /// Stall timeout: the write fails if it cannot make progress on a majority of the replicas for
+    /// this long.
     stall: Duration,
     hints: Arc<DatanodeHints>,
 }

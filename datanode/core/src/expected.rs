@@ -34,8 +34,8 @@ impl ExpectedBlocks {
         Self { min: self.min.saturating_sub(most), max: self.max.saturating_sub(least) }
     }
 
-    /// Returns whether a replica with this number of committed blocks is missing any. `None` if
-    /// this is unknown.
+    /// Returns whether a replica holding `blocks` committed blocks is incomplete, or `None` if that
+    /// cannot be determined.
     pub fn is_lacking(self, blocks: u64) -> Option<bool> {
         if blocks < self.min {
             Some(true)

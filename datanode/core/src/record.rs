@@ -95,7 +95,7 @@ pub struct ExtentBody {
     pub sums: Vec<u8>,
 }
 
-/// Complete, committed block that was small enough to be part of its log entry.
+/// Committed block small enough to be inlined in its log entry.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct InlineBody {
     #[n(0)]
@@ -120,7 +120,7 @@ pub struct WrittenBody {
     pub extents: Vec<u64>,
 }
 
-/// Commits a streamed block, with the data of its last `Written` record.
+/// Commit record for a streamed block. It refers to the block's most recent `Written` record.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct CommitBody {
     #[n(0)]
@@ -184,7 +184,7 @@ pub struct StateBody {
     /// been lost. `None` if the number is unknown, and in files written by earlier releases.
     #[n(3)]
     pub blocks: Option<u64>,
-    /// Whether committed blocks may have no record in this file.
+    /// Whether committed blocks may be missing from this file.
     #[n(4)]
     #[cbor(default)]
     pub lacks_blocks: bool,
@@ -245,7 +245,7 @@ impl Body {
     }
 
     fn from_cbor(kind: u8, bytes: &[u8]) -> Result<Self, StorageFault> {
-        let what = "a container file's record";
+        let what = "a container file record";
         Ok(match kind {
             0 => Self::File(tables::decode(bytes, what)?),
             1 => Self::Extent(tables::decode(bytes, what)?),
@@ -276,7 +276,7 @@ pub struct Layout {
 }
 
 impl Layout {
-    /// Returns the first position at which the next record may begin.
+    /// Returns the lowest offset at which the next record may start.
     pub fn end(&self) -> u64 {
         align_record(self.at + u64::from(self.payload_at) + u64::from(self.payload))
     }
@@ -350,7 +350,7 @@ impl Draft {
     }
 }
 
-/// Returns how much space to reserve in front of the payload of an extent with `chunks` chunks.
+/// Returns the space to reserve ahead of an extent's payload, given the extent's chunk count.
 pub fn extent_payload_at(chunks: u32) -> u32 {
     // Two numbers of at most nine bytes each, and the length prefixes of the array and the byte
     // string.

@@ -3,7 +3,7 @@
 //!
 //! This module serves two purposes:
 //!
-//! - A rebuild of the index has only the file, and restores all rows from it.
+//! - During an index rebuild, all rows are restored from the file alone.
 //! - At startup, the index is correct up to its last flush, so only later records are read. These
 //!   records locate the acknowledged block data, which must be known before the commits are
 //!   replayed from the log.
@@ -39,11 +39,11 @@ pub struct Replay {
     unclaimed: Vec<(u64, Span)>,
     progress: Option<ProgressBody>,
     end: u64,
-    /// Offset up to which records and their data have been synced.
+    /// Offset up to which the file (both records and data) has been synced.
     synced_to: u64,
     /// Length of the file, if it is known.
     ends_at: Option<u64>,
-    /// Committed blocks that have no row, because records are damaged.
+    /// Committed blocks whose rows could not be rebuilt because of damaged records.
     lost: BTreeSet<u64>,
     /// Whether any record in the synced part is unreadable.
     has_gaps: bool,
@@ -103,8 +103,8 @@ impl Replay {
         }
     }
 
-    /// Sets the position up to which the file is known to have been synced. Blocks that are
-    /// complete before this position are trusted, and their data is not verified.
+    /// Sets the offset up to which the file is known to be synced. Blocks completed before that
+    /// offset are trusted without verification.
     pub fn expect_synced(&mut self, to: u64) {
         self.synced_to = to;
     }

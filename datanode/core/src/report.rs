@@ -10,7 +10,7 @@ pub struct ReportBook<K, V> {
     is_full_due: bool,
 }
 
-/// Values to report now.
+/// Values to include in the current heartbeat.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report<K, V> {
     pub changed: Vec<(K, V)>,

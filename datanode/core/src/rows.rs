@@ -29,7 +29,7 @@ pub enum BlockState {
     /// Committed, but this replica must still fetch the data from another replica.
     #[n(2)]
     Missing,
-    /// Deleted, perhaps before its commit arrived. A commit that arrives later has no effect.
+    /// Deleted, possibly before the block was committed. A late commit is ignored.
     #[n(3)]
     Tombstone,
     /// Committed, but at least one chunk does not match its checksum. The other chunks can be read.
@@ -165,7 +165,7 @@ pub struct ContainerRow {
     /// once every block has been verified.
     #[n(6)]
     pub is_damaged: bool,
-    /// Position in the file up to which every record is either in the index or free.
+    /// File offset below which every record is either indexed or free.
     #[n(7)]
     pub indexed_to: u64,
     /// Copy of the file's salt, which keeps the file usable even if its `File` record is damaged.
@@ -176,8 +176,8 @@ pub struct ContainerRow {
     #[n(9)]
     #[cbor(default)]
     pub damaged: u64,
-    /// Whether committed blocks may have no row in the index, because it was rebuilt from a file
-    /// with damaged records.
+    /// Whether the index may be missing committed blocks because it was rebuilt from a damaged
+    /// file.
     #[n(10)]
     #[cbor(default)]
     pub lacks_blocks: bool,

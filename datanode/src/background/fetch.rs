@@ -42,7 +42,7 @@ const PAGE: usize = 1024;
 const STALL: Duration = Duration::from_secs(10);
 /// Number of retries, one per pass, before an unreadable block is considered damaged.
 const SUSPECT_TRIES: u32 = 3;
-/// Maximum backoff for a container whose fetches all fail.
+/// Maximum backoff after repeated failures to fetch a container's blocks.
 const MAX_PAUSE_BETWEEN: Duration = Duration::from_secs(60);
 
 #[derive(Debug)]
@@ -50,7 +50,7 @@ pub(crate) struct Fetch {
     datanode: Arc<Inner>,
     /// Container at which the next pass resumes.
     next: ContainerId,
-    /// Block to resume at, for each container that the last pass did not finish.
+    /// Resume cursor (a block number) for each container that the last pass left unfinished.
     places: BTreeMap<ContainerId, u64>,
     /// Backoff state for containers whose recent fetches all failed.
     backoffs: BTreeMap<ContainerId, Backoff>,
@@ -92,7 +92,7 @@ struct SourceReplicas {
 enum FetchError {
     /// Only this block failed. The replica may still provide other blocks.
     Block(String),
-    /// The replica failed, so other blocks would fail, too.
+    /// The whole replica failed, so fetching other blocks from it would fail too.
     Member(String),
 }
 

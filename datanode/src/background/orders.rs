@@ -64,7 +64,7 @@ fn key_of(order: &Order) -> String {
     }
 }
 
-/// Returns whether the command changed something that the SCM should learn about immediately.
+/// Executes a command. Returns whether its effect should be reported to the SCM immediately.
 async fn carry_out(datanode: &Arc<Inner>, order: Order) -> Result<bool, String> {
     match order {
         Order::CreatePipeline { pipeline, members } => {

@@ -30,8 +30,7 @@ pub(crate) const PAUSE: Duration = Duration::from_secs(1);
 /// checkpoint.
 const STORE_EVERY: Duration = Duration::from_secs(60);
 const PAGE: usize = 256;
-/// Number of passes that may fail to read a container's rows before the container is considered
-/// damaged.
+/// Number of failed passes over a container's rows after which the container is considered damaged.
 const ROW_TRIES: u32 = 10;
 /// Interval at which the container list is refreshed during a full scrub, so that it includes new
 /// containers. Each full scrub starts with a new list.
@@ -71,7 +70,7 @@ pub(crate) struct Scrub {
     /// Earliest start of the next full scrub.
     rests_until: Instant,
     list: Option<ContainerList>,
-    /// Number of consecutive passes that could not read the rows at the current position.
+    /// Number of consecutive passes that failed to read the rows at the cursor.
     failed_passes: u32,
 }
 

@@ -18,16 +18,14 @@ pub(crate) struct Flushed {
     pub(crate) rows: usize,
 }
 
-/// Makes all previous changes to the disk's containers durable, together with the position up to
-/// which a pipeline's log has been applied. The caller must read this position before the call, so
-/// that the containers include all entries up to it.
+/// Persists all pending changes to the disk's containers, along with a pipeline's applied log
+/// position. The caller must read that position before calling, so that the containers reflect
+/// every entry up to it.
 ///
-/// The files are synced before the index refers to their data. The record with the log position
-/// goes into the file that is synced last. If this record exists after a crash, the other files
-/// have been synced, too.
+/// Files are synced before the index references their data. The checkpoint record goes into the
+/// last file to be synced, so its presence after a crash proves that the other files are durable.
 ///
-/// If a flush fails, the changes that it took from memory are put back, and the next flush includes
-/// them.
+/// A failed flush puts its pending changes back, so that the next flush retries them.
 pub(crate) fn flush(
     disk: &Disk,
     container: impl Fn(ContainerId) -> Option<Arc<Container>>,
@@ -75,7 +73,7 @@ pub(crate) fn flush(
                 warn!(
                     container = %id,
                     ?span,
-                    "cannot release freed space because the disk is full; the file keeps this space"
+                    "cannot release freed space because the disk is full; it stays allocated"
                 )
             }
             punched => punched

@@ -143,7 +143,7 @@ impl CopyFile {
         Container::known(Arc::clone(disk), self.container, row, self.at)
     }
 
-    /// Completes the file and commits all its rows, but keeps its temporary name.
+    /// Finalizes the file and commits its rows, leaving the file under its temporary name.
     pub(crate) fn commit(&mut self, source: &CopyOrigin) -> Result<ContainerRow, DiskError> {
         let CopyOrigin { state, commit_index, lacks_blocks } = *source;
         let blocks = Some(self.blocks).filter(|_| !lacks_blocks);

@@ -14,8 +14,8 @@ pub(crate) enum RowOrDiskError {
 }
 
 impl RowOrDiskError {
-    /// Converts the error. Rows are read before anything is changed, so a row that cannot be read
-    /// leaves the disk in service.
+    /// Converts this error to a disk error. Rows are read before any change is made, so a failed
+    /// row read does not take the disk out of service.
     pub(crate) fn into_disk_error(self, disk: &Disk) -> DiskError {
         match self {
             Self::Fault(fault) => disk.unreadable(fault),

@@ -45,7 +45,7 @@ impl Container {
         row.indexed_to = align_record(row.indexed_to + GAP);
         let container = Arc::new(Self::new(Arc::clone(disk), id, row));
         container.mark_cut_off(FIRST_RECORD_AT)?;
-        // Record that the new file does not have all blocks, in case the index is rebuilt from it.
+        // Mark the new file as incomplete, in case the index is later rebuilt from it.
         let mut row = container.row();
         if !row.lacks_blocks {
             (row.lacks_blocks, row.expected_blocks) = (true, Some(row.blocks));
@@ -54,8 +54,8 @@ impl Container {
         Ok(container)
     }
 
-    /// Returns the next blocks that extend past `length`, the end of the file, and are not marked
-    /// as damaged yet.
+    /// Returns the next batch of blocks that extend past the end of the file (`length`) and are not
+    /// yet marked as damaged.
     fn cut_off(&self, from: u64, length: u64) -> Result<Page, DiskError> {
         let page = self.blocks(from, ROWS_AT_A_TIME);
         let (mut rows, next) = page.map_err(|fault| self.disk.fault(fault))?;
@@ -181,7 +181,7 @@ impl Container {
 }
 
 impl RowsLock<'_> {
-    /// Records whether committed blocks may have no row in the index.
+    /// Sets the flag indicating that committed blocks may be missing from the index.
     pub(crate) fn set_lacks_blocks(&self, lacks_blocks: bool) -> Result<(), DiskError> {
         let before = self.container.row();
         if before.lacks_blocks == lacks_blocks {

@@ -84,7 +84,7 @@ struct Live {
     /// Blocks that are missing or damaged in this replica, and that the other replicas cannot
     /// provide either.
     lost: BTreeSet<u64>,
-    /// Replicas that this replica was last compared with, and the time of that comparison.
+    /// Peer replicas and timestamp of the most recent comparison.
     compared: Option<(Vec<Replica>, Instant)>,
 }
 
@@ -341,8 +341,8 @@ impl Container {
                 changed.extend(rows.range(from..).map(|(local, row)| (*local, row.clone())));
             }
         }
-        // Read the index last. A row that a flush moves in the meantime is then seen twice rather
-        // than missed.
+        // Read the index last, so that a row moved by a concurrent flush is seen twice rather than
+        // missed.
         let stored = self.disk.index.blocks(self.id, from, limit)?;
         let next = stored
             .last()
@@ -423,7 +423,7 @@ impl Container {
                 align_record(length.max(live.row.indexed_to).max(FIRST_RECORD_AT))
             }
         };
-        // The tail only moves forward, and a flush never sets `indexed_to` to a position after it.
+        // The tail only moves forward, and a flush never advances `indexed_to` past it.
         assert!(
             tail.is_multiple_of(RECORD_ALIGN) && tail >= live.row.indexed_to,
             "{}: records at {tail} would overlap",
@@ -485,7 +485,8 @@ impl RowsLock<'_> {
         self.container.disk.index.with_retries(|| self.container.lookup(local))
     }
 
-    /// Replaces the row `before`. The data that the new row refers to must already be in the file.
+    /// Replaces a block's row; `before` is its previous value. The data referenced by the new row
+    /// must already be in the file.
     pub(crate) fn set(&self, local: u64, before: Option<&BlockRow>, after: Option<BlockRow>) {
         let mut live = self.container.live.lock();
         live.row.count(before, after.as_ref());
@@ -547,8 +548,8 @@ impl RowsLock<'_> {
         Ok(())
     }
 
-    /// Records that this replica now knows all committed blocks. It adopts the source replica's
-    /// state and commit index.
+    /// Marks this replica's block list as complete, and adopts the source replica's state and
+    /// commit index.
     pub(crate) fn set_compared(
         &self,
         state: ContainerState,

@@ -45,7 +45,7 @@ impl Container {
         let changing = tokio::task::spawn_blocking(move || {
             let lock = container.lock_rows();
             if let Err(error) = lock.change_state(lock.state(), is_damaged) {
-                warn!(container = %container.id, %error, "cannot change a container's damage mark");
+                warn!(container = %container.id, %error, "cannot update a container's damage flag");
             }
         });
         let _ = changing.await;

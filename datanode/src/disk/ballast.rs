@@ -1,6 +1,6 @@
 //! Ballast: a file that reserves space for when the disk is full.
 //!
-//! Without it, nothing could be deleted from a full disk, because a delete writes a record and
+//! Without ballast, nothing could be deleted from a full disk, because a delete writes a record and
 //! changes the index before it releases any space. The ballast is therefore allocated in advance,
 //! and released when such a write runs out of space. Until the ballast is restored, the disk
 //! accepts no blocks, but reads and deletes still work.
@@ -60,7 +60,7 @@ impl Ballast {
                 if ballast.is_released() {
                     warn!(
                         disk = %root.display(),
-                        "disk is full and accepts no blocks, delete data to free space"
+                        "disk is full and rejecting new blocks; delete data to free space"
                     );
                 }
             }
@@ -73,8 +73,8 @@ impl Ballast {
         *self.state.lock() == State::Released
     }
 
-    /// Releases the ballast if it is held. Returns whether the ballast is released now, by this
-    /// thread or another one. If so, a write that ran out of space should be retried.
+    /// Releases the ballast if it is still allocated. Returns true if any thread has released it,
+    /// in which case a write that ran out of space should be retried.
     pub(crate) fn release(&self) -> bool {
         let mut state = self.state.lock();
         if *state == State::Held {
@@ -83,8 +83,7 @@ impl Ballast {
             warn!(
                 file = %self.path.display(),
                 bytes = self.bytes,
-                "disk is full: released its ballast, and accepts no more blocks until data is \
-                 deleted"
+                "disk is full: ballast released, rejecting new blocks until data is deleted"
             );
             metrics::counter!("datanode_ballasts_released").increment(1);
         }

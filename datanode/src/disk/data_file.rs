@@ -230,7 +230,7 @@ pub(crate) fn read_record(file: &File, salt: Salt, at: u64) -> io::Result<Option
     }
 }
 
-/// Returns the bytes where a record's header would be, or `None` if the file ends before that.
+/// Reads the raw bytes of a candidate record header. Returns `None` at the end of the file.
 pub(super) fn read_header(file: &File, at: u64) -> io::Result<Option<[u8; HEADER_BYTES]>> {
     let mut buffer = [0; HEADER_BYTES];
     match file.read_exact_at(&mut buffer, at) {

@@ -45,7 +45,7 @@ pub enum StartError {
     MissingDisk { path: PathBuf, missing: MissingDisk },
     #[error("{}: this directory is already a datanode's disk", _0.display())]
     NotEmpty(PathBuf),
-    #[error("cannot read the record of known disks {}: {source}", path.display())]
+    #[error("cannot read the list of known disks {}: {source}", path.display())]
     KnownDisks { path: PathBuf, source: IdentityError },
     #[error("cannot start the pipelines: {0}")]
     Pipelines(String),

@@ -1,7 +1,7 @@
 //! Per-disk index: a redb database with a checksum in every value.
 //!
-//! A commit is durable when it returns. Each one is a quick-repair commit, so that the database
-//! opens without delay after the process has been killed.
+//! Commits are synchronous and use redb's quick-repair mode, so the database reopens promptly after
+//! a crash.
 //!
 //! redb refuses all further work after a failed commit. If the commit failed for lack of space, the
 //! disk is still fine, so the database is reopened. It then contains either all of the change or

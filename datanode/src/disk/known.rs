@@ -1,5 +1,5 @@
-//! Record of the disks that this datanode uses. It is stored in the data directory, not on the
-//! disks.
+//! List of the disks that this datanode uses. It is stored in the data directory rather than on the
+//! disks themselves.
 //!
 //! An empty directory is either a new disk or the mount point of a disk that is not mounted. This
 //! record tells them apart: as long as a previously used disk is missing, no empty directory is
@@ -26,7 +26,7 @@ pub struct MissingDisk {
 }
 
 impl KnownDisks {
-    /// Reads the record. If there is no file, no disks are known.
+    /// Loads the list of known disks. A missing file yields an empty list.
     pub(crate) fn load(path: &Path) -> Result<Self, IdentityError> {
         let Some(text) = load_text(path, TITLE, FORMAT)? else { return Ok(Self::default()) };
         let disk = |line: &str| {
@@ -37,7 +37,7 @@ impl KnownDisks {
         disks.map(Self).ok_or(IdentityError::Malformed("disk"))
     }
 
-    /// Writes the record durably.
+    /// Persists the list of known disks.
     pub(crate) fn store(&self, path: &Path) -> std::io::Result<()> {
         let lines = self.0.iter().map(|(id, path)| format!("disk {id:032x} {path}\n"));
         store_text(path, TITLE, FORMAT, &lines.collect::<String>())
@@ -57,9 +57,9 @@ impl KnownDisks {
         missing.next().map(|(id, path)| MissingDisk { id: *id, path: path.clone() })
     }
 
-    /// Returns the record to store after startup. `identified` lists the disks that were found. A
-    /// disk that was not found is forgotten if every configured path has a disk, or if another disk
-    /// took its path.
+    /// Returns the disk list to persist after startup. `identified` lists the disks that were
+    /// found. A missing disk is dropped from the list if every configured path has a disk, or if
+    /// another disk now occupies its path.
     pub(crate) fn after_start(&self, identified: &[(u128, PathBuf)], is_complete: bool) -> Self {
         let identified: BTreeMap<u128, String> =
             identified.iter().map(|(id, path)| (*id, printable(path))).collect();

@@ -1,4 +1,4 @@
-//! One disk: its identity, its index, its space and its health.
+//! A single disk: identity, index, space accounting and health.
 //!
 //! ```text
 //! <disk>/lock                    held by the process that uses it
@@ -102,15 +102,15 @@ pub(crate) struct Space {
     pub(crate) available: u64,
 }
 
-/// How long a reading of the file system's free space is cached. Bytes written in the meantime are
-/// subtracted.
+/// Cache lifetime of the file system's free space figure. Bytes written in the meantime are
+/// subtracted from it.
 const SPACE_GOOD_FOR: Duration = Duration::from_secs(1);
 /// Upper bound on the default reserve, which is 5% of the disk. The reserve leaves room for deletes
 /// and index commits.
 const MAX_RESERVE: u64 = 1 << 30;
 
-/// Returns the id of the disk at `root`, without changing anything. `None` means that the directory
-/// is empty or does not exist.
+/// Returns the id of the disk at `root`, or `None` if the directory is empty or missing. Does not
+/// modify the disk.
 pub(crate) fn identify(root: &Path) -> Result<Option<u128>, StartError> {
     if let Some(mount_point) = missing_mount(root) {
         return Err(StartError::NotMounted { path: root.to_path_buf(), mount_point });
@@ -130,7 +130,8 @@ pub(crate) fn identify(root: &Path) -> Result<Option<u128>, StartError> {
 /// that uses it.
 pub fn prepare_disk(root: &Path, entropy: &dyn Entropy) -> Result<(), StartError> {
     let io_error = |what| move |source| StartError::Io { what, path: root.to_path_buf(), source };
-    // Only the datanode itself creates missing directories. Here, a missing one is probably a typo.
+    // Do not create the directory: only the datanode does that. A missing path here is probably a
+    // typo.
     fs::read_dir(root).map_err(io_error("opening"))?;
     match identify(root)? {
         Some(_) => Err(StartError::NotEmpty(root.to_path_buf())),
@@ -281,8 +282,8 @@ impl Disk {
         self.space.lock().at = None;
     }
 
-    /// Converts an error from an index lookup made before anything was changed. The disk stays in
-    /// service, unless the index was reopened for the lookup and could not be synced.
+    /// Converts an error from a read-only index lookup. The disk stays in service unless the lookup
+    /// reopened the index and then failed to sync it.
     pub(crate) fn unreadable(&self, fault: StorageFault) -> DiskError {
         if self.index.is_broken() { self.fault(fault) } else { DiskError::Unreadable(fault.0) }
     }
@@ -316,7 +317,7 @@ impl Disk {
         })
     }
 
-    /// Makes changes durable while no other flush is running.
+    /// Commits changes to the index, holding the lock that excludes concurrent flushes.
     pub(crate) fn commit_index_alone(&self, changes: Changes) -> Result<(), DiskError> {
         let _flush = self.commit.lock();
         self.check()?;

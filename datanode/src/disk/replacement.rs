@@ -24,7 +24,7 @@ fn second_name(file: &Path) -> PathBuf {
     file.with_extension("replacement")
 }
 
-/// Adds a second hard link to `file`, the replacement for a missing container file.
+/// Adds a second hard link to `file`, which stands in for a missing container file.
 pub(crate) fn protect(file: &Path) -> io::Result<()> {
     match fs::hard_link(file, second_name(file)) {
         // An earlier start was interrupted.
@@ -72,7 +72,7 @@ pub(crate) fn combine(containers: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(combined)
 }
 
-/// Copies everything but the first record to the same positions.
+/// Copies every record except the first, preserving file offsets.
 fn copy_records(from: &File, to: &File) -> io::Result<()> {
     let length = from.metadata()?.len();
     let mut at = FIRST_RECORD_AT;

@@ -22,7 +22,7 @@ const WINDOW: u64 = 256 * 1024;
 /// Part of a file in which block data is trusted without being verified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Trust {
-    /// No part of the file, because nothing is known to have been synced.
+    /// Trust none of the file, because no part is known to have been synced.
     Nothing,
     /// Everything up to the last record that is known to have been synced. The value is the log
     /// index up to which the disk's files contain all entries. Only later entries will be replayed
@@ -110,7 +110,7 @@ fn find_last_progress(file: &File, salt: Salt) -> io::Result<Option<ProgressBody
 /// Result of examining a candidate record offset.
 enum ScanItem {
     Record(Layout, Body),
-    /// Position of a record that can no longer be read.
+    /// Offset of an unreadable record.
     Damaged(u64),
 }
 
@@ -139,8 +139,8 @@ fn walk(
     Ok(())
 }
 
-/// Returns the next position at or after `at` where a record may begin, or may have begun before it
-/// was damaged.
+/// Returns the offset of the next candidate record, intact or damaged, starting the search from
+/// `at`.
 fn next_candidate(file: &File, mut at: u64, length: u64) -> io::Result<Option<u64>> {
     while at < length {
         match seek(file, SeekFrom::Data(at)) {
@@ -193,8 +193,7 @@ pub(crate) fn last_progress(path: &Path) -> io::Result<Option<ProgressBody>> {
 }
 
 /// Restores all rows of a container from its file. Returns `None` if the file has no readable
-/// header. `durable` returns the index up to which the disk's files contain a pipeline's log
-/// entries.
+/// header. `durable` maps a pipeline to the last log index persisted in the disk's files.
 pub(crate) fn rebuild(
     path: &Path,
     durable: impl Fn(PipelineId) -> Option<u64>,

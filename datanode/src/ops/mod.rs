@@ -35,14 +35,12 @@ fn not_served<R>(datanode: &Inner, why: PipelineUnavailable, closed: R, full: R)
                 // leadership.
                 datanode.beat.notify_one();
             }
-            CallError::unavailable(
-                "the datanode's disk has no space for the entries in the pipeline's log",
-            )
+            CallError::unavailable("the datanode's disk is too full to apply the pipeline's log")
         }
     }
 }
 
-/// Converts a disk error to a call error. The error must have occurred before anything was changed.
+/// Converts a disk error to a call error. Use only if the failed operation had no side effects.
 fn not_done<R>(error: DiskError, full: R) -> CallError<R> {
     match error {
         DiskError::Full => CallError::Rejected(full),

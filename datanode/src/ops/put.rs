@@ -1,8 +1,8 @@
 //! Commits a block in its pipeline's log.
 //!
-//! A writer drops a slow replica, which may be the leader. A leader that lacks the streamed data
-//! commits the block only if a majority of the pipeline confirms that it has the data. The leader
-//! then fetches the data like any other replica.
+//! The client drops slow replicas from a write, possibly including the leader. If the leader lacks
+//! the streamed data, it commits the block only after a majority of the replicas confirm having it.
+//! The leader then fetches the data like any other replica.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -144,7 +144,9 @@ async fn acknowledge(
             break;
         }
         if cx.is_over() {
-            return Err(CallError::Unknown("no replica serves the block yet".to_owned()));
+            return Err(CallError::Unknown(
+                "the block is not readable on any replica yet".to_owned(),
+            ));
         }
         tokio::time::sleep(PEER_PAUSE).await;
     }

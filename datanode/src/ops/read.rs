@@ -255,8 +255,8 @@ impl Reading {
         Ok(Some(self.read_disk(self.slice(next, DISK_SLICE)?)))
     }
 
-    /// Returns a slice of whole chunks that starts with the chunk at `at`. It has at most `max`
-    /// bytes, and does not go beyond the last requested chunk or the end of the extent.
+    /// Returns a chunk-aligned slice starting with the chunk that contains `at`. It is at most
+    /// `max` bytes long and never extends past the last requested chunk or the end of the extent.
     fn slice(&self, at: u64, max: u64) -> Result<Slice, ReadFault> {
         let start = at / CHUNK_BYTES * CHUNK_BYTES;
         let mut begin = 0;
@@ -269,7 +269,7 @@ impl Reading {
             }
             begin = end;
         }
-        Err(ReadFault::Damaged("its extents are shorter than the block".to_owned()))
+        Err(ReadFault::Damaged("the extents do not cover the whole block".to_owned()))
     }
 
     /// Reads a slice from the page cache. Returns `None` if some of the bytes are not cached. Also

@@ -71,7 +71,7 @@ pub(crate) async fn run(
         return complete(datanode, &found, sources).await;
     }
     let disk = datanode.store.choose_disk(|_| 0).ok_or(ReplicateError::NoDisk)?;
-    let mut last = "there are no sources".to_owned();
+    let mut last = "no source replicas were given".to_owned();
     for source in sources.iter().filter(|source| source.endpoint != datanode.config.data_endpoint) {
         let copied = match export(datanode, source, container, ExportKind::Copy).await {
             Ok(stream) => receive(datanode, &disk, container, stream).await,
@@ -156,7 +156,7 @@ async fn compare(
     container: &Arc<Container>,
     sources: &[Replica],
 ) -> Result<(), ReplicateError> {
-    let mut failure = sources.is_empty().then(|| "there are no sources".to_owned());
+    let mut failure = sources.is_empty().then(|| "no source replicas were given".to_owned());
     for source in sources {
         match compare_with(datanode, container, source).await {
             Ok(Compared::Complete) => {

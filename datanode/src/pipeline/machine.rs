@@ -1,8 +1,7 @@
 //! Pipeline state machine: applies log entries to the containers on one disk.
 //!
-//! A failed disk must not stop the process's other disks. The pipelines on that disk return a
-//! failure for every entry and never flush again. The log keeps their entries, and the SCM replaces
-//! the pipelines.
+//! A disk failure must not affect the other disks. Pipelines on the failed disk fail every entry
+//! and never flush again. Their entries stay in the log, and the SCM replaces the pipelines.
 //!
 //! A state machine also stops when its disk has no space for an entry: either for the data of a
 //! small block, or for a short record that did not fit even after the ballast was released. That
@@ -104,8 +103,7 @@ impl PipelineMachine {
         }
     }
 
-    /// Returns the log index up to which all entries are durable on the disk. They are not
-    /// replayed.
+    /// Returns the last durable log index. Entries up to this index are not replayed.
     pub(super) fn durable_index(&self) -> u64 {
         self.row.lock().index
     }

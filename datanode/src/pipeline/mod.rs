@@ -91,10 +91,11 @@ pub(crate) enum PipelineUnavailable {
     Closed,
     /// The process has just started, and some of its pipelines may not be running yet.
     Starting,
-    /// The disk has no space for the entries in the log. This member may still be the pipeline's
-    /// leader until it has left the Raft group.
+    /// The disk is too full to apply the log. This member may remain the leader until it leaves the
+    /// Raft group.
     Stopping,
-    /// The disk has no space for the entries in the log. Another member may be the leader.
+    /// The pipeline stopped because the disk is too full to apply its log. Another member may be
+    /// the leader.
     Stopped,
     /// The disk has no space, and the pipeline has no other member.
     Full,
@@ -250,8 +251,8 @@ impl Pipelines {
         Ok(())
     }
 
-    /// Takes a disk out of service after it has failed during startup. The logs of its pipelines
-    /// are kept. Returns the error if the disk did not cause it, or if no other disk is left.
+    /// Takes a disk that failed during startup out of service, keeping its pipeline logs.
+    /// Propagates the error if it is not a disk fault or no other disk remains.
     fn continue_without(&self, disk: &Disk, error: PipelineError) -> Result<(), PipelineError> {
         if let PipelineError::Disk(cause) = &error {
             disk.fail(format!("starting its pipelines: {cause}"));

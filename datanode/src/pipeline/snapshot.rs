@@ -202,8 +202,8 @@ fn end(
 /// exists on this datanode is kept.
 struct TakeOver {
     container: Arc<Container>,
-    /// Whether the snapshot may lack blocks. If so, no blocks of this replica are deleted, because
-    /// this may be the only replica that has them.
+    /// Whether the snapshot may be incomplete. If so, no local blocks are deleted, because this
+    /// replica may hold the only copy.
     lacks_blocks: bool,
     /// Lower bound on the next block number. `None` once the highest number has been used.
     from: Option<u64>,

@@ -11,7 +11,7 @@ use tables::StorageFault;
 pub(super) enum Spool {
     Filling(BufWriter<File>),
     Reading(BufReader<File>),
-    /// An operation has failed, so the file might not return what was written to it.
+    /// An I/O operation failed, so the file's contents can no longer be trusted.
     Broken,
 }
 
@@ -33,7 +33,7 @@ impl Spool {
     }
 
     pub(super) fn push(&mut self, frame: &[u8]) -> Result<(), StorageFault> {
-        let Self::Filling(file) = self else { return Err(fault("it is not open for writing")) };
+        let Self::Filling(file) = self else { return Err(fault("not open for writing")) };
         let head =
             [(frame.len() as u32).to_le_bytes(), crc32c::crc32c(frame).to_le_bytes()].concat();
         let written = file.write_all(&head).and_then(|()| file.write_all(frame));
@@ -56,7 +56,7 @@ impl Spool {
     }
 
     pub(super) fn next(&mut self) -> Result<Option<Vec<u8>>, StorageFault> {
-        let Self::Reading(file) = self else { return Err(fault("it is not open for reading")) };
+        let Self::Reading(file) = self else { return Err(fault("not open for reading")) };
         let mut head = [0; 8];
         match file.read_exact(&mut head) {
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),

@@ -63,7 +63,7 @@ impl StateMachine for PipelineMachine {
         let progress = self.applied.lock().clone();
         if let Err(error) = self.flush_as(&progress) {
             // Returning an error here would stop the process, including its healthy disks. Instead,
-            // return a snapshot that fails when it is read. The reader then tries again.
+            // return a snapshot that fails when it is read. The transfer is then retried.
             self.health()?;
             return Ok((progress, Box::new(Unavailable(StorageFault(error.to_string())))));
         }

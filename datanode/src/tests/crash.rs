@@ -1,4 +1,4 @@
-//! After a crash, acknowledged blocks are complete, and no part of any other block can be read.
+//! After a crash, acknowledged blocks are intact and no partial block is readable.
 
 use datanode_core::record::FIRST_RECORD_AT;
 

@@ -51,7 +51,7 @@ async fn a_flipped_bit_is_an_error_only_for_its_own_block() {
         Err("rejected: Damaged".to_owned()),
         "chunks are verified in full"
     );
-    // Good chunks before the damage may be returned, but never corrupt ones.
+    // The read may return the intact chunks preceding the damage, but never corrupt data.
     assert!(node.read(2, 0, 3_000_000).await.is_err());
     assert_eq!(node.read(2, 0, 1_000_000).await, Ok(large[..1_000_000].to_vec()));
     assert_eq!(node.read(3, 0, 5000).await, Ok(content(3, 5000).to_vec()));

@@ -1,4 +1,5 @@
-//! Deleted blocks stay deleted, and their space is released. A full disk refuses only writes.
+//! Deleted blocks stay deleted, and their space is reclaimed. A full disk still allows reads and
+//! deletes.
 
 use std::os::unix::fs::MetadataExt;
 
@@ -67,7 +68,7 @@ async fn a_deleted_block_does_not_come_back_with_the_log() {
     write(&client, &[&node], 1, &content(1, 5000)).await.expect("written");
     write(&client, &[&node], 2, &content(2, 500_000)).await.expect("written");
     write(&client, &[&node], 3, &content(3, 5000)).await.expect("written");
-    // The log position has not been flushed, so all three commits are replayed after the crash.
+    // The applied index has not been flushed, so all three commits are replayed after the crash.
     delete(&node, 1, [1, 2]).await;
     node.kill(&dir.path().join("b")).await;
     let node = world.start("dn1", &dir.path().join("b")).await;

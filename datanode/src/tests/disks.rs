@@ -171,7 +171,11 @@ async fn a_disk_that_lost_its_index_or_a_container_is_refused_if_there_is_no_oth
     let file = dir.path().join(format!("containers/{}.data", CONTAINER.0));
     let aside = dir.path().join("aside");
     fs::rename(&file, &aside).expect("moved away for one start");
-    assert!(refused().contains("3.data is missing; the index lists 1 blocks"), "{}", refused());
+    assert!(
+        refused().contains("3.data is missing; according to the index, it held 1 blocks"),
+        "{}",
+        refused()
+    );
     fs::rename(&aside, &file).expect("back");
     fs::remove_file(dir.path().join("index.redb")).expect("there");
     assert!(refused().contains("the index is missing"), "{}", refused());

@@ -1,4 +1,4 @@
-//! Tests of full disks: acknowledged data is not lost and stays readable, and deletes free space.
+//! Disk-full tests: acknowledged data stays readable, and deleting blocks reclaims space.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -11,8 +11,8 @@ fn put(local: u64, length: usize) -> Entry {
     Entry::Put { local, content: content(local, length), is_inline: true }
 }
 
-/// Makes one operation of this kind fail with `ENOSPC` during a flush, after `before` successful
-/// ones. Checks that the next flush includes the changes. Returns whether the first flush failed.
+/// Injects one `ENOSPC` into a flush after `before` successful operations of the given kind, and
+/// checks that the next flush picks up the changes. Returns whether the first flush failed.
 async fn survives_a_failed_flush(kind: Step, before: usize) -> bool {
     let dir = tempfile::tempdir().expect("a directory");
     let disk = Disk::open(dir.path(), &[]);

@@ -225,8 +225,7 @@ fn delete(disk: &Disk<'_>, local: u64) {
     disk.store.flush(&disk.store.disks[0], None).expect("flushes");
 }
 
-/// Overwrites the record of a small block with zeros, so that only the number of blocks shows that
-/// it is lost.
+/// Zeroes a small block's record, so that only the block count reveals the loss.
 fn erase(dir: &Path, payload: &[u8]) {
     let path = dir.join(format!("containers/{}.data", CONTAINER.0));
     let bytes = fs::read(&path).expect("reads");
@@ -263,7 +262,7 @@ async fn a_container_that_lacks_a_block_still_does_after_an_uncommitted_one_is_d
     assert_eq!(counts(), (2, true, Some(3)));
     delete(&disk, 3);
     assert_eq!(counts(), (1, true, Some(2)));
-    // The commit of this block may have been in the lost record.
+    // This block's commit may have been in the lost record.
     delete(&disk, 4);
     assert_eq!(counts(), (1, true, None));
     drop(disk);

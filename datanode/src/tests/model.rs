@@ -32,7 +32,7 @@ use crate::{Config, rebuild_index};
 enum Op {
     /// Small block that is stored in its log entry.
     Put(u8, u32),
-    /// Data of a large block, and whether its commit follows.
+    /// Streams a large block. The flag says whether the block is then committed.
     Stream(u8, u32, bool),
     /// Interrupted stream.
     Break(u8, u32),
@@ -49,7 +49,7 @@ enum Op {
     /// Flush in which one step fails, either for lack of space or with an I/O error. After an I/O
     /// error, the process exits.
     FailingFlush(Step, usize, Failure),
-    /// Small block for which the disk has no space. If the flag is set, the process is killed and
+    /// Writes a small block to a full disk. If the flag is set, the process is then killed and
     /// restarted. Otherwise, the pipeline resumes.
     NoSpace(u8, u32, bool),
 }
@@ -303,8 +303,7 @@ impl<'a> Disk<'a> {
     }
 }
 
-/// Returns a state machine that continues from the disk's last flush, and the log index of that
-/// flush.
+/// Returns a state machine restored from the disk's last flush, along with the flushed log index.
 fn machine(store: &Arc<Store>) -> (PipelineMachine, u64) {
     let disk = Arc::clone(&store.disks[0]);
     let fresh = GroupRow {

@@ -89,7 +89,7 @@ async fn blocks_that_a_stopped_pipeline_refuses_cause_no_additional_heartbeats()
     let dir = tempfile::tempdir().expect("a directory");
     let world = World::new();
     let leader = world.start("dn1", &dir.path().join("1")).await;
-    // The follower's disk is always full, so its member of the pipeline never resumes.
+    // The follower's disk stays full, so the pipeline never resumes on that datanode.
     let follower = world
         .start_with("dn2", &dir.path().join("2"), |config| config.reserve_bytes = Some(u64::MAX))
         .await;

@@ -315,8 +315,7 @@ pub(super) struct World {
 }
 
 impl World {
-    /// Creates a world in which data is flushed only when a command requires it or a datanode
-    /// stops.
+    /// Creates a test environment that flushes only when a command requires it or a datanode stops.
     pub(super) fn new() -> Self {
         Self {
             scm: Arc::default(),

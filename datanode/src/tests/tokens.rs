@@ -1,4 +1,4 @@
-//! Every access to a block needs a token for it, regardless of the caller.
+//! Every block access requires a matching token, regardless of the caller.
 
 use bytes::Bytes;
 use datanode_api::{

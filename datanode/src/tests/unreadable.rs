@@ -14,7 +14,7 @@ use super::rig::*;
 use crate::background::scrub::Scrub;
 use crate::disk::{EIO, Need, Step};
 
-/// Stores blocks 1 and 2 on a datanode, and stops it.
+/// Stores blocks 1 and 2, then stops the datanode.
 async fn prepare(world: &World, dir: &Path) {
     let node = world.start("dn1", dir).await;
     world.pipeline(&[&node]).await;

@@ -91,8 +91,8 @@ impl Metadata {
 pub struct ResponseOverrides(Vec<(HeaderName, HeaderValue)>);
 
 impl ResponseOverrides {
-    /// Rejects the parameters in unsigned requests. Otherwise, anyone could create links to this
-    /// server that return an object with a content type of their choice.
+    /// Parses the `response-*` overrides, which only signed requests may use. Otherwise, anyone
+    /// could create links to this server that return an object with a content type of their choice.
     pub fn parse(head: &RequestHead, is_anonymous: bool) -> Result<Self, S3Error> {
         let mut overrides = Vec::new();
         for (parameter, name) in [

@@ -1,4 +1,4 @@
-//! The gateway's region, which clients sign for and buckets report as their location.
+//! The gateway's region, used in request signatures and reported as every bucket's location.
 
 use crate::error::{S3Error, S3ErrorCode};
 

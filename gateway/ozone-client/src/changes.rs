@@ -2,10 +2,10 @@
 //!
 //! In a bucket with directories, a single command renames or deletes a whole directory. A flat
 //! bucket stores only keys, so the client renames or deletes every key in the directory. If the
-//! client is interrupted, some keys remain, and the same command finishes the work.
+//! client is interrupted, rerunning the command handles the remaining keys.
 //!
-//! After an interrupted move, the target exists, so a second move would put the remaining keys one
-//! level deeper. An empty file in the new directory therefore marks the move as unfinished.
+//! Retrying an interrupted move would find that the target exists and nest the remaining keys
+//! inside it. To prevent this, an empty marker file in the target flags the move as unfinished.
 
 use ozone_core::messages::files::{DeleteKeys, KeyArgs, KeyNames, KeyRequest, ListKeys, RenameKey};
 use ozone_core::messages::namespace::{BucketLayout, BucketName as NamedBucket};
@@ -48,7 +48,8 @@ impl OzoneClient {
         }
         if let Some(marker) = marker(source, &target) {
             match self.write::<ClientError>(bucket, &marker, true, |_| Ok(None)).await {
-                // A move needs no space, so it must also work in a full bucket.
+                // A move uses no additional space, so it must succeed even when the bucket's quota
+                // is exhausted.
                 Err(ClientError::Status { status: Status::QuotaExceeded, .. }) => {}
                 outcome => outcome?,
             }
@@ -103,8 +104,8 @@ impl OzoneClient {
         self.delete_keys(bucket, vec![marker.as_str().to_owned()]).await
     }
 
-    /// Returns the new path of `source` after a move to `target` in a flat bucket. Fails if the new
-    /// path already exists, or if its parent is not a directory.
+    /// Resolves the destination path for moving `source` to `target` in a flat bucket. Fails if the
+    /// destination exists or its parent is not a directory.
     async fn new_path(
         &mut self,
         bucket: (&VolumeName, &BucketName),

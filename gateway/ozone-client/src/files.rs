@@ -78,8 +78,8 @@ pub struct OzoneClient {
     connection: Option<(Connection, Instant)>,
     /// Index of the current OM in `oms`.
     current: usize,
-    /// Random id of this client. By this id and the number of a call, the cluster recognizes a
-    /// command that is repeated after a failover.
+    /// Random client id. The cluster uses it with the call number to deduplicate commands retried
+    /// after a failover.
     id: Bytes,
     /// Number of the current call.
     call: u32,
@@ -304,7 +304,7 @@ impl OzoneClient {
         Ok(())
     }
 
-    /// Writes a file. `next` returns its bytes piece by piece, and `None` at the end.
+    /// Writes a file, pulling chunks from `next` until it returns `None`.
     pub async fn write<E: From<ClientError>>(
         &mut self,
         bucket: (&VolumeName, &BucketName),

@@ -92,7 +92,9 @@ impl Connection {
             login::answer(&offer, &identifier, &password, random.rotate_left(64))?;
         let end = self.sasl(&answer).await?;
         if end.token != Some(expected) {
-            return Err(ClientError::Refused("the server does not know the secret key".into()));
+            return Err(ClientError::Refused(
+                "the server failed to prove that it knows the secret key".into(),
+            ));
         }
         let context = ConnectionContext { user: None, protocol: Some(om::PROTOCOL.into()) };
         self.stream.write_all(&request(CallId::Context, &self.client_id, &context)).await?;
@@ -117,7 +119,7 @@ impl Connection {
         });
         let (header, answer) = answered
             .await
-            .map_err(|_| ClientError::Unreachable("the OM does not respond".into()))??;
+            .map_err(|_| ClientError::Unreachable("the OM is not responding".into()))??;
         if header.call_id != id {
             return Err(ClientError::Unexpected);
         }

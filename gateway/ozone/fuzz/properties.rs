@@ -10,7 +10,7 @@ use ozone_core::names::FilePath;
 use ozone_core::token::Token;
 use prost::Message;
 
-/// Parses the input as each kind of data that a client can send.
+/// Feeds the input to every parser that handles client data.
 pub(crate) fn ozone_messages(data: &[u8]) {
     if let Ok(Frame::Call(call)) = parse_frame(Bytes::copy_from_slice(data)) {
         survives_encoding::<om::Request>(&call.request);

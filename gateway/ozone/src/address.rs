@@ -13,7 +13,7 @@ pub struct Address {
     pub place: Place,
 }
 
-/// The part of the cluster that an address refers to.
+/// The target of an address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Place {
     Cluster,

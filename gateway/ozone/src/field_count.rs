@@ -42,7 +42,7 @@ fn next_field<'m>(rest: &mut &'m [u8]) -> Option<Option<&'m [u8]>> {
         WireType::ThirtyTwoBit => 4,
         WireType::SixtyFourBit => 8,
         WireType::LengthDelimited => usize::try_from(decode_varint(rest).ok()?).ok()?,
-        // Ozone's messages have no groups, so decoding skips a group and continues after it.
+        // Ozone does not use protobuf groups, so the decoder skips them and carries on.
         WireType::StartGroup | WireType::EndGroup => return Some(None),
     };
     let content = rest.get(..length)?;

@@ -173,19 +173,20 @@ fn delimited(frame: &mut Bytes) -> Result<Bytes, InvalidFrame> {
 /// Java exceptions that a response can report. The exception determines how the client reacts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Exception {
-    /// The client tries each OM once before it fails.
+    /// Access denied. The client tries each OM once before giving up.
     AccessControl,
-    /// The client tries each OM once before it fails.
+    /// Invalid token. The client tries each OM once before giving up.
     InvalidToken,
-    /// The client fails without retrying.
+    /// Unknown method. The client does not retry.
     NoSuchMethod,
-    /// The client fails without retrying.
+    /// Unknown protocol. The client does not retry.
     NoSuchProtocol,
-    /// The client fails without retrying.
+    /// Version mismatch. The client does not retry.
     VersionMismatch,
-    /// The client retries the same OM after 2 seconds, 4 seconds, and so on.
+    /// The leader is not ready yet. The client retries the same OM after 2 seconds, 4 seconds, and
+    /// so on.
     LeaderNotReady,
-    /// The client tries the next OM.
+    /// Any other error. The client fails over to the next OM.
     Other,
 }
 

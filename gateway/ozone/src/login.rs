@@ -42,7 +42,7 @@ pub struct Challenge {
 }
 
 impl Challenge {
-    /// `random` must be unpredictable.
+    /// Creates a challenge. `random` must be unpredictable.
     pub fn new(random: u128) -> Self {
         Self { nonce: BASE64_STANDARD.encode(random.to_be_bytes()) }
     }
@@ -148,8 +148,8 @@ impl Answer {
     }
 }
 
-/// Returns the client's response to the server's challenge, and the final message that the server
-/// must send. `random` must be unpredictable.
+/// Returns the client's response to the challenge, and the final message to expect from the server.
+/// `random` must be unpredictable.
 pub fn answer(
     offer: &SaslMessage,
     identifier: &[u8],

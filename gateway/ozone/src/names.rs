@@ -44,12 +44,12 @@ impl FilePath {
         &self.0
     }
 
-    /// Returns whether this is the bucket itself.
+    /// Returns whether this path is the bucket root.
     pub fn is_root(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Returns the key of the file with this path, or `None` for the bucket itself.
+    /// Returns the object key for a file at this path, or `None` for the bucket root.
     pub fn file_key(&self) -> Option<ObjectKey> {
         ObjectKey::parse(&self.0).ok()
     }
@@ -65,7 +65,7 @@ impl FilePath {
         if self.is_root() { String::new() } else { format!("{}/", self.0) }
     }
 
-    /// Returns the parent directory, or `None` for the bucket itself.
+    /// Returns the parent directory, or `None` for the bucket root.
     pub fn parent(&self) -> Option<Self> {
         if self.is_root() {
             return None;

@@ -43,7 +43,7 @@ impl fmt::Debug for Token {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidToken {
-    #[error("the token is not base64 text")]
+    #[error("the token is not valid base64")]
     Text,
     #[error("the token is truncated or has trailing bytes")]
     Length,

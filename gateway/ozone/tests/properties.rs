@@ -1,4 +1,4 @@
-//! Checks the fuzz target's property with its seeds and with random bytes.
+//! Runs the fuzz target against its seed corpus and against random input.
 
 #[path = "../fuzz/properties.rs"]
 mod properties;

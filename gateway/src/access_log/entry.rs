@@ -21,7 +21,7 @@ use super::AccessLogs;
 
 const DAY: u64 = 24 * 60 * 60 * 1000;
 
-/// Record fields that only the operation handler can supply.
+/// Access log fields that only the operation handler can supply.
 #[derive(Debug, Default)]
 pub(crate) struct LogDetails {
     /// Whether the request was allowed only because of an ACL.
@@ -166,7 +166,7 @@ impl Entry {
         self.received = at;
     }
 
-    /// Records the outcome once the response head is ready.
+    /// Records the outcome once the response status and headers are known.
     pub(crate) fn set_answer(
         &mut self,
         status: u16,
@@ -181,8 +181,8 @@ impl Entry {
         self.answered = Some(self.received.unwrap_or(self.began).elapsed());
     }
 
-    /// Completes the record and adds it to the logs, once the last byte of the response has been
-    /// sent.
+    /// Finalizes the record and queues it for delivery. Called after the last response byte has
+    /// been sent.
     pub(crate) fn finish(self, bytes_sent: u64) {
         let Self { logs, own, source, operation, record, details, began, answered, .. } = self;
         let record = Record {

@@ -81,7 +81,7 @@ impl Known {
 
 enum Listed {
     Unchanged,
-    /// The list changed between two pages.
+    /// The list changed while it was being paged through.
     Torn,
     Whole(Option<LogIndex>, Vec<LoggedBucket>),
 }

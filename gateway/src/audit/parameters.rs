@@ -75,8 +75,8 @@ const PUNCTUATION: usize = 6;
 pub struct AuditParameters(Vec<(String, String)>);
 
 impl AuditParameters {
-    /// Gives each parameter its own byte budget, so that a client cannot crowd one out by adding
-    /// more.
+    /// Gives each parameter its own byte budget, so that a client cannot push a parameter out of
+    /// the audit log by sending extra ones.
     pub fn new(parameters: &[(String, String)]) -> Self {
         Self::select(parameters, RECORDED, |count| (SHARED_BYTES / count).max(MIN_SHARE))
     }
@@ -86,7 +86,8 @@ impl AuditParameters {
         Self::select(parameters, &OF_STRANGERS, |_| STRANGER_SHARE)
     }
 
-    /// Records the listed parameters. `share` maps the number present to the byte budget for each.
+    /// Records the listed parameters. `share` computes the per-parameter byte budget from the
+    /// number of parameters present.
     fn select(
         parameters: &[(String, String)],
         names: &[&str],

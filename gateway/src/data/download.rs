@@ -25,7 +25,7 @@ use crate::context::{CallIds, OpContext, Shared};
 use crate::reply::ReplyBody;
 
 /// Ranges up to this length are fully buffered before the response begins. A corrupt object then
-/// causes an error response instead of a broken connection, and the head and the body are sent in
+/// causes an error response instead of a broken connection, and the headers and body are sent in
 /// one write.
 const MAX_WHOLE: u64 = 128 << 10;
 /// Number of times that the gateway asks the OM for new locations before it gives up. The count
@@ -208,8 +208,8 @@ impl ReadObject {
                 Some(stream) => match stream.next().await {
                     Some(Ok(data)) => {
                         self.position += data.len() as u64;
-                        // Reset the count. The read tokens expire many times during a slow
-                        // download, and the gateway then has to ask for new locations each time.
+                        // Reset the refresh budget. Read tokens can expire many times during a slow
+                        // download, and each expiry requires fresh block locations.
                         self.refreshes = REFRESHES;
                         if self.position > self.end {
                             return Err(io::Error::other(

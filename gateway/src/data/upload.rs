@@ -104,7 +104,8 @@ impl BlockSink {
 
     /// Enables encryption. Must be called before the first write.
     pub(crate) fn seal_with(&mut self, sealer: StreamEncryptor) {
-        // Callers do this when they create the sink. Earlier bytes would be stored unencrypted.
+        // Encryption must be enabled right after the sink is created. Any bytes already written
+        // would be stored in plaintext.
         assert!(
             self.gathered.is_empty() && self.writer.is_none() && self.done.is_empty(),
             "encryption must start before the first write"
@@ -259,7 +260,8 @@ impl BlockSink {
         if self.waiting.is_empty() {
             self.waiting = self.allocate().await?.into();
         }
-        let location = self.waiting.pop_front().ok_or_else(|| no_blocks("the OM returned none"))?;
+        let location =
+            self.waiting.pop_front().ok_or_else(|| no_blocks("the OM returned no blocks"))?;
         Ok(self.shared.blocks.writer(location, self.ids.next()))
     }
 

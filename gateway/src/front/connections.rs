@@ -38,8 +38,8 @@ pub(crate) const MAX_HEADERS: usize = 256;
 /// Size of a connection's read buffer and of its write buffer. hyper's default is three times as
 /// large, which is too much with thousands of connections.
 const BUFFER_BYTES: usize = 128 << 10;
-/// Maximum number of in-flight requests with a large head, across all connections. Each holds about
-/// 200 KiB until it ends.
+/// Maximum number of in-flight requests with large headers, across all connections. Each holds
+/// about 200 KiB until it ends.
 const MAX_LARGE_HEADS: usize = 128;
 /// Backoff after a failed accept. If the process has run out of file descriptors, retrying at once
 /// would be a busy loop.
@@ -54,8 +54,8 @@ pub struct Limits {
     pub connections: usize,
     /// Maximum number of connections per address. Trusted proxies are exempt.
     pub connections_per_address: usize,
-    /// Time limit for receiving a complete request head. For the first request, it starts when the
-    /// connection opens; for later ones, with the first byte of the head.
+    /// Timeout for receiving the request line and headers. It runs from connection setup for the
+    /// first request, and from the first byte for later requests.
     pub header_timeout: Duration,
     /// Time after which an idle connection is closed.
     pub keep_alive: Duration,
@@ -71,7 +71,7 @@ pub struct Refusal<'a> {
     /// Status of hyper's own response, which has no body.
     pub status: u16,
     pub head: &'a [u8],
-    /// Whether the head was complete, in which case hyper rejected its content.
+    /// Whether the request head was fully received, meaning that hyper rejected it for its content.
     pub is_whole: bool,
 }
 
@@ -89,7 +89,8 @@ pub trait RequestHandler: Send + Sync + 'static {
 
     fn handle(&self, peer: Peer, request: Request<Incoming>) -> BoxFuture<'_, Response<Body>>;
 
-    /// Returns the complete response to a rejected head. `None` means that hyper sends its own.
+    /// Returns the raw response to send when the request line or headers are rejected. `None` keeps
+    /// hyper's default response.
     fn refuse(&self, remote: SocketAddr, refusal: Refusal<'_>) -> Option<Vec<u8>> {
         let _ = (remote, refusal);
         None
@@ -239,8 +240,7 @@ impl Connection {
         } = self;
         let watch = Watch { idle: idle_timeout, pace: Arc::clone(client.pace()) };
         let _open = Open::new(handler.gauge());
-        // Send each response without delay. It is written in one go, so Nagle's algorithm would not
-        // help.
+        // Disable Nagle's algorithm. Responses are written in one go, so it would only add latency.
         if let Err(error) = stream.set_nodelay(true) {
             debug!(%error, "cannot set TCP_NODELAY");
         }
@@ -302,8 +302,8 @@ impl Connection {
             return;
         }
         connection.as_mut().graceful_shutdown();
-        // hyper would keep waiting for the rest of an incomplete head, so stop as soon as there is
-        // no request in progress and nothing left to send.
+        // hyper would keep waiting for the rest of a partial request head, so stop as soon as there
+        // is no request in progress and nothing left to send.
         let ended = poll_fn(|cx| match connection.as_mut().poll(cx) {
             Poll::Pending if traffic.is_quiet() => Poll::Ready(Ok(())),
             polled => polled,
@@ -314,7 +314,7 @@ impl Connection {
 
 fn note_end(ended: hyper::Result<()>, remote: SocketAddr) {
     if let Err(error) = ended {
-        debug!(%error, %remote, "a connection ended early");
+        debug!(%error, %remote, "connection closed unexpectedly");
     }
 }
 

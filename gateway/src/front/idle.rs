@@ -26,21 +26,22 @@ use super::traffic::Traffic;
 const LINGER_BYTES: usize = 4 << 20;
 const LINGER_TIME: Duration = Duration::from_secs(2);
 
-/// Returns the response to a head that hyper rejected. `None` means that hyper sends its own.
+/// Builds the raw response to send when hyper rejects the request line or headers. `None` keeps
+/// hyper's default response.
 pub(super) type Refuse = Box<dyn Fn(Refusal<'_>) -> Option<Vec<u8>> + Send + Sync>;
 
 pub(super) struct IdleIo {
     stream: Socket,
     traffic: Arc<Traffic>,
     refuse: Refuse,
-    /// Response to send instead of hyper's own, and how many of its bytes have been sent.
+    /// Replacement for hyper's default error response, and the number of bytes sent so far.
     instead: Option<(Vec<u8>, usize)>,
     lingering: Option<LingeringClose>,
     heads: HeadLimits,
-    /// Timer for the head that is being received. For the first head, it starts when the connection
-    /// opens; for later ones, with their first byte.
+    /// Deadline for receiving the current request head. It runs from connection setup for the first
+    /// request, and from the first byte for later requests.
     head_ends: Option<Pin<Box<Sleep>>>,
-    /// Permit that is held while a large head is incomplete.
+    /// Permit held while a large request head is being received.
     large_head: Option<OwnedSemaphorePermit>,
 }
 
@@ -48,11 +49,12 @@ pub(super) struct IdleIo {
 #[derive(Debug, Clone)]
 pub(super) struct HeadLimits {
     pub(super) timeout: Duration,
-    /// Limits the number of large incomplete heads across all connections.
+    /// Limits the number of large, partially received request heads across all connections.
     pub(super) large: Arc<Semaphore>,
 }
 
-/// Size above which a head counts as large. S3 clients send heads of a few KiB.
+/// Size above which a request head (request line plus headers) counts as large. S3 clients
+/// typically send a few KiB.
 const LARGE_HEAD: usize = 8 << 10;
 
 #[derive(Debug)]
@@ -80,8 +82,8 @@ impl IdleIo {
         }
     }
 
-    /// Fails if a head takes too long to arrive, or if too many large heads are being received at
-    /// once.
+    /// Fails if the request head times out, or if too many large request heads are being received
+    /// concurrently.
     fn watch_head(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let Some(length) = self.traffic.awaited_head() else {
             (self.head_ends, self.large_head) = (None, None);
@@ -89,19 +91,20 @@ impl IdleIo {
         };
         if length > LARGE_HEAD && self.large_head.is_none() {
             let permit = Arc::clone(&self.heads.large).try_acquire_owned();
-            self.large_head =
-                Some(permit.map_err(|_| io::Error::other("too many large request heads pending"))?);
+            self.large_head = Some(permit.map_err(|_| {
+                io::Error::other("too many clients are sending large request headers")
+            })?);
         }
         let timeout = self.heads.timeout;
         let ends = self.head_ends.get_or_insert_with(|| Box::pin(tokio::time::sleep(timeout)));
         ready!(ends.as_mut().poll(cx));
         Poll::Ready(Err(io::Error::new(
             io::ErrorKind::TimedOut,
-            "the request head took too long to arrive",
+            "timed out reading the request headers",
         )))
     }
 
-    /// Returns whether these bytes are hyper's own response to a rejected head, which must be
+    /// Returns whether these bytes are hyper's default response to a malformed request and must be
     /// replaced.
     fn replaces(&mut self, bytes: &[u8]) -> bool {
         if self.instead.is_some() {
@@ -218,8 +221,8 @@ impl AsyncWrite for IdleIo {
     }
 }
 
-/// Returns the status if hyper generated this response itself. Unlike our responses, hyper's have
-/// no request id.
+/// Returns the status code if hyper generated this response itself. Unlike our responses, hyper's
+/// have no request id.
 fn refusal(answer: &[u8]) -> Option<u16> {
     let status = answer.strip_prefix(b"HTTP/1.1 ")?.get(..3)?;
     let status: u16 = std::str::from_utf8(status).ok()?.parse().ok()?;

@@ -1,20 +1,20 @@
-//! Limits the number of concurrent requests with very large heads. S3 clients never send heads of
-//! this size.
+//! Limits the number of concurrent requests with a very large URI or headers. Legitimate S3 clients
+//! never send such requests.
 //!
-//! While such a request is in progress, its head occupies several times its size in memory.
-//! Afterwards, the connection would keep its large buffers, so it is closed after the response.
+//! While a request is in progress, its headers occupy several times their wire size in memory. The
+//! connection would retain those large buffers, so it is closed after the response.
 
 use std::sync::Arc;
 
 use http::{HeaderMap, HeaderValue, Request, header};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError};
 
-/// A head is large if its URI and headers together exceed this size. Our S3 service accepts only 16
-/// KiB of headers.
+/// Combined URI and header size above which a request head counts as large. The S3 service itself
+/// accepts only 16 KiB of headers.
 const LARGE: usize = 24 << 10;
 
-/// Returns a permit for a request with a large head, or `None` for any other request. Fails if too
-/// many requests with large heads are in progress.
+/// Acquires a permit if the request's URI and headers are large, and returns `None` otherwise.
+/// Fails if too many such requests are in progress.
 pub(super) fn admit<B>(
     request: &Request<B>,
     large: &Arc<Semaphore>,

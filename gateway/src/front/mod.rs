@@ -1,5 +1,5 @@
-//! Accepts connections within limits, watches them while they are idle, and closes them gracefully.
-//! The caller of [`serve`] provides the responses ([`RequestHandler`]).
+//! Connection handling: admission limits, idle timeouts and graceful close. The caller of [`serve`]
+//! supplies a [`RequestHandler`] to produce the responses.
 
 mod connections;
 mod idle;

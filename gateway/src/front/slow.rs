@@ -17,9 +17,9 @@ use parking_lot::Mutex;
 use super::table::Source;
 use crate::data::{FIRST_RATE, MAX_RATE, Pace};
 
-/// Interval at which slow clients are disconnected while a connection is waiting.
+/// Interval between checks for slow clients while a new connection is waiting for a slot.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// Each round disconnects up to 1/50 of the clients, with a floor of one.
+/// Each round disconnects up to 1/50 of the clients. This cap is never less than one.
 const PART_ENDED: usize = 50;
 
 /// A listener's clients, one per connection.

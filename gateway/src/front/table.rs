@@ -27,7 +27,8 @@ pub(crate) struct ConnectionTable {
 struct State {
     open: usize,
     sources: BTreeMap<Source, Connections>,
-    /// Sources with idle connections, ordered by rank. Eviction starts with the last source.
+    /// Source addresses that have idle connections, ordered by rank. The highest-ranked source is
+    /// evicted from first.
     idle: BTreeSet<(Rank, Source)>,
     /// Sequence number most recently given to an idle connection. The numbers order idle
     /// connections by age.

@@ -1,9 +1,9 @@
 //! State shared between a connection's I/O layer and its request handler.
 //!
-//! hyper does not report incomplete heads, and it does not return the original bytes of a head that
-//! it rejected or corrected. This module therefore keeps a copy of each head until hyper has
-//! accepted or rejected it. There is no copy of a pipelined head that arrives in the same read as
-//! the previous request.
+//! hyper does not report partially received request heads, and does not expose the raw bytes of a
+//! head that it rejected or normalized. This module therefore keeps a copy of each request head
+//! until hyper has accepted or rejected it. A pipelined head that arrives in the same read as the
+//! previous request is not captured.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -13,19 +13,18 @@ use std::task::{Context, Poll};
 use http_body::{Body, Frame, SizeHint};
 use parking_lot::Mutex;
 
-/// Size at which hyper rejects a head with status 431. It is well above our own limit, which we
-/// report with an S3 error.
+/// Request head size at which hyper responds with status 431. It is well above our own header
+/// limit, so most oversized requests get an S3 error instead.
 pub(crate) const MAX_HEAD_BYTES: usize = 64 << 10;
 
-/// Maximum buffer size retained for the next head. It is small because most connections are idle
+/// Maximum buffer capacity retained between requests. It is small because most connections are idle
 /// most of the time.
 const KEPT_HEAD: usize = 8 << 10;
 
 #[derive(Debug, Default)]
 pub(super) struct Traffic {
     requests: AtomicUsize,
-    /// Whether a response still has bytes to send, or the closing connection is still reading from
-    /// the client.
+    /// Whether a response is still being sent or a lingering close is in progress.
     sending: AtomicBool,
     head: Mutex<Head>,
 }
@@ -36,15 +35,15 @@ struct Head {
     is_whole: bool,
 }
 
-/// Marks a head that has more than one framing header (`Content-Length` or `Transfer-Encoding`).
+/// Marks a request that has more than one framing header (`Content-Length` or `Transfer-Encoding`).
 /// hyper keeps one and drops the rest, even if they are identical, but a proxy in front of us may
 /// have chosen differently.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct AmbiguousFraming;
 
 impl Traffic {
-    /// Marks a request as in progress until the returned value is dropped, and discards the copy of
-    /// its head.
+    /// Marks a request as in progress until the returned value is dropped, and discards the saved
+    /// request line and headers.
     pub(super) fn begin(self: &Arc<Self>) -> RequestInProgress {
         let mut head = self.head.lock();
         if head.bytes.capacity() > KEPT_HEAD {
@@ -63,20 +62,21 @@ impl Traffic {
         self.sending.store(sending, Ordering::Release);
     }
 
-    /// Returns whether closing the connection now would lose nothing except an incomplete head.
+    /// Returns whether closing the connection now would lose nothing except a partially received
+    /// request head.
     pub(super) fn is_quiet(&self) -> bool {
         !self.has_request() && !self.sending.load(Ordering::Acquire)
     }
 
-    /// Returns how many bytes of the next head have arrived, which is 0 on a new connection.
-    /// Returns `None` if no head is expected yet, for example between requests.
+    /// Returns how many bytes of the next request head have arrived, which is 0 on a new
+    /// connection. Returns `None` if no head is expected yet, for example between requests.
     pub(super) fn awaited_head(&self) -> Option<usize> {
         let head = self.head.lock();
         (!self.has_request() && !head.is_whole).then_some(head.bytes.len())
     }
 
-    /// Receives a copy of the bytes that the client sent. Bytes that arrive between requests belong
-    /// to a head; all others are ignored.
+    /// Records incoming bytes. Only bytes that arrive while no request is in progress are kept,
+    /// since they form the next request head.
     pub(super) fn received(&self, bytes: &[u8]) {
         if self.has_request() || bytes.is_empty() {
             return;
@@ -104,7 +104,7 @@ impl Traffic {
         head.is_whole && head.bytes.split(|byte| *byte == b'\n').filter(frames).nth(1).is_some()
     }
 
-    /// Calls `read` with the last head and a flag that says whether the head is complete.
+    /// Calls `read` with the most recent request head and whether it was fully received.
     pub(super) fn with_head<T>(&self, read: impl FnOnce(&[u8], bool) -> T) -> T {
         let head = self.head.lock();
         read(&head.bytes, head.is_whole)
@@ -125,7 +125,7 @@ impl Drop for RequestInProgress {
     }
 }
 
-/// Body of a response. The request counts as in progress until this body is dropped.
+/// Response body wrapper that keeps the request marked as in progress until dropped.
 #[derive(Debug)]
 pub(super) struct HeldBody<B, R> {
     pub(super) body: B,

@@ -1,4 +1,4 @@
-//! Connection that detects stalled and slow receivers.
+//! Connection wrapper that detects clients that read slowly or not at all.
 //!
 //! This layer sits below TLS, because TLS buffers 64 KiB before a write blocks. At this level,
 //! every blocked write is visible immediately, even for a TLS alert.
@@ -38,8 +38,8 @@ pub(super) struct Watch {
 impl Watch {
     async fn stall(self) -> &'static str {
         tokio::select! {
-            () = tokio::time::sleep(self.idle) => "the client stopped receiving",
-            () = self.pace.ended() => "the client is too slow while others are waiting",
+            () = tokio::time::sleep(self.idle) => "the client stopped reading the response",
+            () = self.pace.ended() => "slow client evicted: the gateway is at capacity",
         }
     }
 }

@@ -20,8 +20,8 @@ use crate::exchange::{Endpoint, Exchange};
 /// Maximum number of bytes to read from a rejected body before the response is sent. If more is
 /// left, the connection is closed.
 const MAX_DRAINED: u64 = 64 << 10;
-/// Maximum number of bytes to drain from a rejected upload. It is larger because upload clients
-/// send the body before they read the response.
+/// Maximum number of bytes to drain from a rejected upload. It exceeds [`MAX_DRAINED`] because
+/// upload clients send the body before they read the response.
 const MAX_DRAINED_UPLOAD: u64 = 1 << 20;
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 

@@ -1,4 +1,4 @@
-//! Rejects requests with an oversized head or ambiguous body framing.
+//! Rejects requests with oversized headers or ambiguous body framing.
 
 use std::convert::Infallible;
 use std::future::{Ready, ready};
@@ -66,8 +66,8 @@ fn check(exchange: &Exchange, request: &Request) -> Result<(), S3Error> {
     }
     let size: usize =
         request.headers().iter().map(|(name, value)| name.as_str().len() + value.len()).sum();
-    // This limit applies only to S3. IAM calls are bounded by the connection's limit on the whole
-    // head.
+    // This limit applies only to S3. IAM calls are bounded by the connection's limit on total
+    // header size.
     if size > MAX_HEADER_BYTES && exchange.endpoint != Endpoint::Iam {
         let error = S3Error::new(S3ErrorCode::RequestHeaderSectionTooLarge);
         return Err(error.field("MaxSizeAllowed", MAX_HEADER_BYTES.to_string()));

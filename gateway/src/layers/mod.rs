@@ -1,5 +1,4 @@
-//! Cross-cutting concerns of a request, each a `tower` layer in its own file. `docs/router.md`
-//! lists them in order.
+//! Request middleware, one `tower` layer per file. `docs/router.md` lists the layers in order.
 //!
 //! Layers must be cheap to clone, because axum clones them for every request. They share the state
 //! of a request through its [`Exchange`](crate::exchange::Exchange).

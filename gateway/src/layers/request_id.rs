@@ -1,5 +1,4 @@
-//! Assigns each request an id, which appears in the response, in log lines, and in calls to other
-//! roles.
+//! Assigns each request an id, which appears in the response, in log lines, and in internal RPCs.
 
 use std::convert::Infallible;
 use std::sync::Arc;

@@ -1,8 +1,8 @@
 //! Limits the total memory that request bodies hold. A second pool does the same for responses.
 //!
-//! Before its first byte is read, a body reserves the small amount of memory that it needs to make
-//! progress. It can borrow more, but only while half of the pool is free. A new upload therefore
-//! usually gets memory at once, and an upload in progress never waits for memory that others hold.
+//! Each upload reserves the minimum memory it needs to make progress before its body is read. It
+//! can borrow more, but only while half of the pool is free. A new upload therefore usually gets
+//! memory immediately, and a running upload never waits for memory held by other requests.
 //!
 //! No client can take all of the memory, because each may hold only its share ([`shares`]). While a
 //! body is waiting for memory, the clients that hold that memory must sustain a minimum transfer
@@ -30,15 +30,16 @@ const OVERHEAD: usize = 64 << 10;
 /// Maximum size of a piece of a body. Larger pieces are split, so that a reservation always has
 /// room for one piece.
 pub(crate) const MAX_PIECE: usize = 128 << 10;
-/// Memory that an upload needs to make progress. A new block is buffered until it is too large to
-/// be stored inline in the commit. One more piece may arrive before the buffer is sent.
+/// Memory that an upload needs to make progress. A new block is buffered until it exceeds the
+/// inline size limit. One more piece may arrive before the buffer is sent.
 const WINDOW: usize = MAX_INLINE_BLOCK + MAX_PIECE;
 /// Minimum pool size. Enough for four concurrent uploads.
 pub(crate) const MIN_MEMORY: usize = 4 * (WINDOW + OVERHEAD);
 
-/// Interval at which slow bodies are aborted while another body is waiting for memory.
+/// Interval between checks for slow transfers to abort while a request is waiting for memory.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// Minimum rate after the first second of waiting, in bytes per second. It doubles every second.
+/// Minimum transfer rate, in bytes per second, imposed on other clients once a request has been
+/// queued for one second. It then doubles every second.
 pub(crate) const FIRST_RATE: u64 = 1 << 10;
 /// Cap on the required minimum rate. A client that is at least this fast is never disconnected: it
 /// may be a legitimate client on a slow link, and sustaining this rate is expensive for an
@@ -130,8 +131,8 @@ impl MemoryPool {
         may.then(|| self.try_reserve(user, bytes, pace)).flatten()
     }
 
-    /// Returns whether a search for slow bodies may start now. Each search scans all holders, so
-    /// there is a minimum interval between searches.
+    /// Returns whether a scan for slow transfers may start now. Scans are rate-limited because each
+    /// one visits every reservation holder.
     fn may_look(&self) -> bool {
         let (mut state, now) = (self.0.lock(), Instant::now());
         let may = state.looked.is_none_or(|looked| now.duration_since(looked) >= LOOK_EVERY / 4);
@@ -141,8 +142,8 @@ impl MemoryPool {
         may
     }
 
-    /// Aborts slow bodies so that the waiting `user` can get memory. Only bodies slower than
-    /// `min_rate` are aborted, the slowest first.
+    /// Aborts transfers slower than `min_rate`, slowest first, to free memory for the waiting
+    /// `user`.
     fn end_slowest(&self, user: &MemoryUser, bytes: usize, min_rate: u64) {
         let now = Instant::now();
         let state = self.0.lock();
@@ -258,7 +259,7 @@ impl AsRef<[u8]> for ReservedBytes {
     }
 }
 
-/// Bytes that are included in [`Usage::bytes`] until their last clone is dropped.
+/// Buffer that counts toward [`Usage::bytes`] until its last clone is dropped.
 struct CountedBytes {
     data: Bytes,
     lease: Arc<Lease>,
@@ -284,7 +285,7 @@ impl MemoryReservation {
         let mut held = lease.held.lock();
         let after = held.bytes + data.len();
         let missing = after.saturating_sub(lease.reserved.saturating_sub(OVERHEAD) + held.borrowed);
-        // The first piece always fits, so that every body can make progress.
+        // Always admit the first piece, so that every body can make progress.
         if missing > 0 && held.bytes > 0 {
             if !lease.pool.try_borrow(&lease.user, missing) {
                 return Err(data);

@@ -19,7 +19,7 @@ const MINUTE: Duration = Duration::from_secs(60);
 /// Length of a measurement window. The rate is measured over the current window and the previous
 /// one.
 const WINDOW: Duration = Duration::from_secs(10);
-/// Time that we must have spent waiting for the client before its rate is meaningful.
+/// Minimum time spent waiting on a client before its measured transfer rate is meaningful.
 const MIN_WAIT: Duration = Duration::from_secs(3);
 
 /// The client sent its body too slowly.
@@ -39,7 +39,7 @@ pub(crate) struct Pace {
 struct State {
     /// Time when we started waiting for the client to send or receive the next bytes.
     waits_since: Option<Instant>,
-    /// Whether a write of the current response has already blocked on the client.
+    /// Whether writing the current response has blocked at least once.
     has_held_back: bool,
     now: Stretch,
     before: Stretch,
@@ -80,7 +80,7 @@ impl State {
 }
 
 impl Pace {
-    /// Returns the pace of the connection that a request arrived on.
+    /// Returns the transfer rate tracker for the request's connection.
     pub(crate) fn of_request(extensions: &Extensions) -> Arc<Self> {
         extensions.get::<Arc<Self>>().cloned().unwrap_or_default()
     }
@@ -96,7 +96,8 @@ impl Pace {
         self.state.lock().waits_since = Some(now);
     }
 
-    /// Records received bytes. Fails if the client was too slow over the last minute of waiting.
+    /// Records received bytes. Fails if the client's transfer rate was too low over the last minute
+    /// spent waiting for it.
     pub(crate) fn received(&self, bytes: u64, now: Instant) -> Result<(), TooSlow> {
         let mut state = self.state.lock();
         state.add(bytes, now);
@@ -107,11 +108,11 @@ impl Pace {
         if minute.rate() < MIN_BYTES_PER_SECOND { Err(TooSlow) } else { Ok(()) }
     }
 
-    /// Records that we are now waiting for the client to receive more of its response. It has
-    /// received `taken` bytes since the last wait.
+    /// Records that the response is blocked until the client reads more. `taken` is the number of
+    /// bytes it has read since the last stall.
     ///
-    /// Bytes before the first wait of a request do not count, because the kernel buffers them even
-    /// if the client reads nothing.
+    /// Bytes written before a response first blocks are not counted, because the kernel buffers
+    /// them even if the client reads nothing.
     pub(crate) fn hold_back(&self, taken: u64, now: Instant) {
         let mut state = self.state.lock();
         if std::mem::replace(&mut state.has_held_back, true) {
@@ -137,13 +138,13 @@ impl Pace {
         (lately.waited >= MIN_WAIT).then(|| lately.rate())
     }
 
-    /// Aborts the body or the response so that other requests can use its memory or its connection.
+    /// Aborts the transfer to free its memory or connection for other requests.
     pub(crate) fn end(&self) {
         self.has_ended.store(true, Ordering::Release);
         self.end.notify_waiters();
     }
 
-    /// Waits until the body or the response has been aborted by [`Self::end`].
+    /// Waits until [`Self::end`] aborts the transfer.
     pub(crate) async fn ended(&self) {
         let end = self.end.notified();
         if !self.has_ended.load(Ordering::Acquire) {

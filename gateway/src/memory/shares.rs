@@ -1,8 +1,8 @@
 //! Limits how much of the shared memory each user may hold.
 //!
-//! A user's limit is a multiple of the memory that is currently free. A single user can take half
-//! of the total. The limits shrink with each additional user, so some memory always remains free
-//! for the next one. The users do not have to be known in advance.
+//! A user's limit is proportional to the memory that is currently free, so a lone user can reserve
+//! half of the pool. The limits shrink with each additional user, which always leaves some memory
+//! for a newcomer. The set of users need not be known in advance.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -18,7 +18,8 @@ pub(crate) enum MemoryUser {
     Client {
         /// `None` if the request is not signed, or its signature has not been verified yet.
         account: Option<UserId>,
-        /// For IPv6, the /64 network of the client. `None` if a proxy does not report the address.
+        /// Client IP address, or its /64 network for IPv6. `None` if a proxy did not report the
+        /// address.
         address: Option<IpAddr>,
     },
 }
@@ -66,8 +67,8 @@ impl Scope {
 
 /// Limits, as multiples of the free memory: `OF_USER` for one account at one address, `OF_ACCOUNT`
 /// for an account at all of its addresses, and `OF_ADDRESS` for all accounts at one address.
-/// `OF_USER` is the smallest. An account at one address therefore leaves memory for the same
-/// account at other addresses, and for other accounts behind the same proxy.
+/// `OF_USER` is the smallest. A single client therefore cannot starve the same account at other
+/// addresses, or other accounts behind the same proxy.
 const OF_USER: usize = 1;
 const OF_ACCOUNT: usize = 2;
 const OF_ADDRESS: usize = 4;
@@ -96,8 +97,8 @@ impl Shares {
         self.blocked_by(user, bytes).is_none()
     }
 
-    /// Returns the scope whose limit prevents the user from reserving `bytes` more bytes, or `None`
-    /// if no limit does.
+    /// Returns the scope whose limit would be exceeded if the user reserved another `bytes` bytes,
+    /// if any.
     pub(super) fn blocked_by(&self, user: &MemoryUser, bytes: usize) -> Option<Scope> {
         let free = self.total - self.used;
         if bytes > free {
@@ -106,7 +107,7 @@ impl Shares {
         if *user == MemoryUser::System {
             return None;
         }
-        // A user that holds nothing can use any free memory.
+        // Per-user limits do not apply to a user who currently holds no memory.
         let exceeds = |held: Option<&usize>, times: usize| {
             held.is_some_and(|held| held + bytes > free.saturating_mul(times))
         };

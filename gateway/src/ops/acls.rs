@@ -55,7 +55,7 @@ fn refused(cx: &OpContext, bucket: &BucketPath, of: &AclTarget, rejected: AclRej
             unreadable_version(key, version, marker)
         }
         (AclRejected::Changed, _) => S3ErrorCode::OperationAborted.into(),
-        // A bucket has no keys or versions, so these errors cannot occur.
+        // Key and version errors cannot occur when the target is a bucket.
         (
             AclRejected::NoSuchKey | AclRejected::NoSuchVersion | AclRejected::DeleteMarker(_),
             None,

@@ -88,8 +88,8 @@ pub(super) fn to_om_conditions(conditions: ReadConditions) -> om_api::ReadCondit
     }
 }
 
-/// Converts the OM's form of the conditions back to the HTTP form, so that the gateway can check
-/// them itself when it reads the source's bytes.
+/// Converts conditions from the OM representation back to HTTP preconditions, so that the gateway
+/// can evaluate them when it reads the copy source itself.
 pub(super) fn to_core_conditions(conditions: &om_api::ReadConditions) -> ReadConditions {
     let tags = |tags: &Vec<ETag>| match tags.as_slice() {
         [] => ETagCondition::Any,

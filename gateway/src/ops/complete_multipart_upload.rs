@@ -2,7 +2,7 @@
 //!
 //! The gateway lists the parts, compares them with the client's part list, and computes the
 //! object's ETag and checksum from the parts' ETags and checksums. Then the OM creates the object
-//! from the parts in one log entry. If a part has been uploaded again in the meantime, the OM
+//! from the parts in one Raft log entry. If a part has been uploaded again in the meantime, the OM
 //! rejects the request, and the gateway starts over. The ETag and the checksum therefore always
 //! match the object's bytes.
 
@@ -381,7 +381,7 @@ impl Expected {
         let Some((algorithm, expected)) = &self.checksum else { return Ok(()) };
         let agrees = composition.checksum.as_ref().is_some_and(|found| {
             let text = encoding::base64_encode(found.checksum.digest());
-            // The client may omit the number of parts.
+            // The client may omit the `-N` part count suffix.
             let bare = expected.split_once('-').map_or(expected.as_str(), |(bare, _)| bare);
             found.checksum.algorithm() == *algorithm && (bare == text)
         });

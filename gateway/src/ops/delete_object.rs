@@ -73,9 +73,9 @@ impl Operation for DeleteObject {
             }
             Err(CallError::Rejected(DeleteKeyRejected::Locked)) => Err(locked()),
             Err(CallError::Rejected(DeleteKeyRejected::NoSuchKey)) => Err(no_such_key(&key)),
-            // In S3, deleting a key that ends in a slash does not affect the keys that begin with
-            // it. The request therefore succeeds here too, but the directory is kept, because it is
-            // not empty.
+            // In S3, deleting a key that ends in a slash does not affect other keys under that
+            // prefix. The request therefore succeeds here too, but the directory is kept, because
+            // it is not empty.
             Err(CallError::Rejected(DeleteKeyRejected::NotEmpty)) => {
                 Ok((DeletedKey::default(), version))
             }

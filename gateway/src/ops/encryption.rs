@@ -13,8 +13,9 @@ use crate::context::OpContext;
 use crate::data::Located;
 use crate::reply::set;
 
-/// Encryption that a write requests, or the error if its headers are invalid. The error is deferred
-/// until the OM has authorized the write, because S3 reports it only to authorized requesters.
+/// The encryption settings requested for a write, or the error from parsing their headers. The
+/// error is deferred until the OM has authorized the write, because S3 reports it only to
+/// authorized requesters.
 pub(super) struct EncryptionRequest(Result<WriteEncryption, S3Error>);
 
 impl EncryptionRequest {
@@ -72,7 +73,7 @@ impl EncryptionRequest {
     }
 
     /// Returns the S3 error for an encryption request that the OM rejected. If the headers were
-    /// invalid, this is the error that describes the problem.
+    /// invalid, returns the deferred parse error instead.
     pub(super) fn rejected(&self, why: &EncryptionRejected) -> S3Error {
         match (&self.0, why) {
             (Err(error), EncryptionRejected::Unusable) => error.clone(),

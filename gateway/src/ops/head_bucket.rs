@@ -1,4 +1,4 @@
-//! `HeadBucket`, and the call to the OM that other bucket operations also use.
+//! `HeadBucket`, and the bucket lookup shared with other bucket operations.
 
 use gateway_core::S3Error;
 use http::StatusCode;

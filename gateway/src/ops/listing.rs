@@ -16,8 +16,8 @@ pub(super) async fn list<O: Operation>(
     let reservation = match PageMemory::now(cx) {
         Some(reservation) => reservation,
         None => {
-            // A request that waits for memory can get slow clients disconnected. Check an anonymous
-            // requester's permission first, so that unauthorized requests cannot trigger this.
+            // Waiting for memory can cause slow clients to be disconnected. Authorize anonymous
+            // requests first, so that unauthorized ones cannot trigger those disconnects.
             if request.is_anonymous {
                 perform::<O>(request, cx).await?;
             }

@@ -43,7 +43,7 @@ pub(super) struct Reading {
     pub(super) customer: Option<CustomerKey>,
 }
 
-/// An object and the information that the response needs.
+/// An object together with the metadata needed to build the response.
 pub(crate) struct ObjectReply {
     pub(super) read: ObjectRead,
     /// Byte range in the response. `None` if there are no bytes to send.

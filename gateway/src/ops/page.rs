@@ -12,7 +12,7 @@ use super::head_bucket::get_bucket;
 use crate::context::OpContext;
 use crate::rejections::call_failed;
 
-/// A page, and where the next one begins.
+/// A listing page and the cursor for the next page.
 pub(super) struct Page {
     pub(super) listed: Listed<ListedObject>,
     /// Last key or common prefix of the page. `None` if the page is the last one.

@@ -43,8 +43,8 @@ impl Operation for PostObject {
     fn parse(request: &S3Request) -> Result<Self, S3Error> {
         let decoder = FormDecoder::new(request)?;
         if !request.is_anonymous {
-            // A form is authenticated by its signed policy. A signature in the request's head would
-            // not cover the form's fields.
+            // A form is authenticated by its signed policy. A signature in the headers or query
+            // string would not cover the form's fields.
             return Err(S3Error::invalid_argument(
                 "Only one auth mechanism allowed; a form is authenticated by its signed policy",
                 "Authorization",
@@ -147,8 +147,8 @@ async fn read_form(
     }
 }
 
-/// Rejects headers that would affect the upload, because the policy does not cover the request's
-/// head.
+/// Rejects HTTP headers that would affect the upload, because the signed policy does not cover
+/// them.
 fn refuse_meaning_outside(head: &RequestHead) -> Result<(), S3Error> {
     const HARMLESS: &[&str] =
         &["x-amz-content-sha256", "x-amz-date", "x-amz-expected-bucket-owner", "x-amz-user-agent"];

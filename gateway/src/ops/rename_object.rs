@@ -1,5 +1,5 @@
 //! `RenameObject`, which S3 supports only in directory buckets. Here it works in any bucket. It
-//! takes one log entry and copies no data.
+//! writes one Raft log entry and copies no data.
 
 use gateway_core::conditions::{ReadConditions, SourceOf, precondition_failed};
 use gateway_core::copy_source::parse_rename_source;

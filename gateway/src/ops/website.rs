@@ -59,8 +59,8 @@ async fn page(
         return Ok(redirect(request, cx, &to));
     }
     let Some(own) = &site.error_key else { return Err(error.into()) };
-    // Ignore the headers of the request, because the client may have asked for a range of the
-    // missing object. The error page is always sent whole, and it never redirects.
+    // Ignore the request headers, because the client may have asked for a range of the missing
+    // object. The error page is always sent whole, and it never redirects.
     let head = RequestHead { headers: HeaderMap::new(), ..request.head.clone() };
     match read(cx, &head, own, Followed::No).await {
         Ok(mut reply) => {

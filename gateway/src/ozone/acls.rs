@@ -14,7 +14,7 @@ use types::{IamErrorCode, IamValue};
 use super::call::Command;
 use super::refusal::{Refusal, denied, failed};
 
-/// Rights, each with its letter in an ACL string and its name in the OM's responses.
+/// ACL rights, as (right, letter in ACL strings, name in OM responses).
 const RIGHTS: [(AclRight, char, &str); 9] = [
     (AclRight::Read, 'r', "READ"),
     (AclRight::Write, 'w', "WRITE"),
@@ -96,7 +96,7 @@ fn name(object: &AclObject) -> Result<String, Refusal> {
     let is_prefix = object.kind == AclObjectKind::Prefix as i32;
     let name = if is_prefix && !path.ends_with('/') { format!("{path}/") } else { path.to_owned() };
     if name.is_empty() {
-        return Err(Refusal::new(Status::InvalidRequest, "the request does not name an object"));
+        return Err(Refusal::new(Status::InvalidRequest, "the request does not specify an object"));
     }
     Ok(name)
 }
@@ -109,7 +109,7 @@ pub(super) fn to_text(entry: &AclInfo) -> Result<String, Refusal> {
         Ok(AclGrantee::World) => ("world", ""),
         Ok(AclGrantee::Anonymous) => ("anonymous", ""),
         Ok(AclGrantee::ClientIp | AclGrantee::Unspecified) | Err(_) => {
-            return Err(Refusal::not_supported("an ACL entry for an address"));
+            return Err(Refusal::not_supported("an IP-based ACL entry"));
         }
     };
     let has = |right: AclRight| {

@@ -46,7 +46,8 @@ impl FrontEnd {
         Ok(Response { trace_id, ..response })
     }
 
-    /// Refuses a command that has not been decoded. Returns the same as [`Self::answer`].
+    /// Rejects a command without decoding it. The return value has the same meaning as in
+    /// [`Self::answer`].
     pub(super) fn refuse(
         self: &Arc<Self>,
         caller: &Caller,

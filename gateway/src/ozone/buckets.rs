@@ -48,7 +48,8 @@ impl Command<'_> {
             by: self.cx.by(),
             bucket: path.clone(),
             location: None,
-            // Clients send the name of the local user, who may not exist here.
+            // Ignore the owner: clients send their OS user name, which may not exist in this
+            // cluster.
             owner: None,
             object_lock: false,
             ownership: None,
@@ -126,7 +127,7 @@ impl Command<'_> {
         request: SetBucketProperty,
     ) -> Result<PropertySet, Refusal> {
         let change = request.change.ok_or_else(|| {
-            Refusal::new(Status::InvalidRequest, "the request does not name a bucket")
+            Refusal::new(Status::InvalidRequest, "the request does not specify a bucket")
         })?;
         if change.is_versioned.is_some() || change.owner.is_some() {
             return Err(Refusal::not_supported("changing a bucket's versioning or owner"));
@@ -169,7 +170,7 @@ fn check_storage(
         key == GDPR && value.as_ref().is_some_and(|value| value.eq_ignore_ascii_case("true"))
     };
     if encryption.is_some() {
-        return Err(Refusal::not_supported("an encryption key for a bucket"));
+        return Err(Refusal::not_supported("a per-bucket encryption key"));
     }
     if replication.is_some_and(|replication| replication.erasure_coding.is_some()) {
         return Err(Refusal::not_supported("erasure coding"));

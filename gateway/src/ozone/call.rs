@@ -66,8 +66,8 @@ impl<'a> Command<'a> {
         self.cx.ids.request()
     }
 
-    /// Returns the context for the only call with which this command changes something. Its id
-    /// does not depend on the number of earlier calls; see [`stable_id`].
+    /// Returns the context for this command's single mutating OM call. The call id is independent
+    /// of how many calls preceded it; see [`stable_id`].
     pub(super) fn only_change(&self) -> CallContext {
         CallContext::local(self.id(), self.cx.shared.config.om_timeout)
     }
@@ -132,8 +132,8 @@ impl<'a> Command<'a> {
 /// Returns an id that is the same for every attempt of a call, on every gateway. `None` if the
 /// client does not identify itself.
 ///
-/// A client repeats a call if a gateway dies before it responds. The OM recognizes the id, and
-/// returns the first outcome instead of renaming or deleting again.
+/// A client retries a call if the gateway dies before responding. The OM recognizes the id and
+/// replays the original result instead of renaming or deleting again.
 pub(super) fn stable_id(caller: &Caller, call: &Call) -> Option<u128> {
     if call.client_id.is_empty() {
         return None;

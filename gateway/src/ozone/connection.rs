@@ -58,9 +58,9 @@ enum Ended {
     Opening(#[from] InvalidOpening),
     #[error(transparent)]
     Frame(#[from] InvalidFrame),
-    #[error("a frame of {0} bytes is too long")]
+    #[error("RPC frame too large: {0} bytes")]
     TooLong(usize),
-    #[error("a request has {0} fields, more than any client needs")]
+    #[error("request has too many fields: {0}")]
     TooManyFields(usize),
     #[error("a message arrived out of order")]
     Order,
@@ -296,8 +296,8 @@ async fn read_frame(read: &mut OwnedReadHalf, length: usize) -> Result<Bytes, En
     Ok(frame.freeze())
 }
 
-/// Executes a call and returns its response. If there is a `refusal`, the response contains it, and
-/// the request is not decoded.
+/// Executes a call and returns its response. If `refusal` is set, responds with that error without
+/// decoding the request.
 async fn answer(
     front: &Arc<FrontEnd>,
     caller: &Caller,

@@ -51,7 +51,7 @@ impl Command<'_> {
         if let Some(read) = self.look_up(&bucket.path, &file, wanted, None).await? {
             return Ok(Some(PathTarget::File(Box::new(read))));
         }
-        // The longest paths leave no room for the slash of a directory.
+        // A maximum-length path leaves no room for a directory's trailing slash.
         let Some(directory) = path.directory_key() else { return Ok(None) };
         let own = self.look_up(&bucket.path, &directory, BlockSelection::None, None).await?;
         if let Some(read) = own {
@@ -240,8 +240,9 @@ impl Command<'_> {
 
     /// Returns the id of a new file's directory, and creates the directory if it is missing.
     ///
-    /// The commit requires this directory. Otherwise, a task that outlives its job would restore
-    /// the job's deleted output directory, or add a file to the output of the next job.
+    /// The commit fails unless this directory still exists. Without that check, a task that
+    /// outlives its job would recreate the job's deleted output directory, or add a file to the
+    /// output of the next job.
     pub(super) async fn prepare_parent(
         &self,
         bucket: &Bucket,
@@ -253,8 +254,8 @@ impl Command<'_> {
         let parent = FilePath::parse(key.as_str())?.parent();
         let Some(parent) = parent.and_then(|path| path.directory_key()) else { return Ok(None) };
         match self.find_or_create_directory(bucket, &parent).await {
-            // A policy can allow a file but not its directory. The commit then creates the
-            // directory, as it does for S3.
+            // A policy may allow writing the file but not creating its directory. In that case the
+            // commit creates the directory implicitly, as it does for S3.
             Err(refusal) if refusal.status == Status::PermissionDenied => Ok(None),
             outcome => outcome.map(Some),
         }
@@ -276,8 +277,8 @@ impl Command<'_> {
         self.object_id(bucket, key).await?.ok_or_else(parent_gone)
     }
 
-    /// Returns whether the file is the result of this session. An object has the id of the session
-    /// that wrote it, so every gateway can recognize a repeated commit.
+    /// Returns whether this session has already committed the file. An object's id equals the id of
+    /// the session that wrote it, so any gateway can recognize a retried commit.
     pub(super) async fn is_committed(&self, args: &KeyArgs, session: u64) -> Result<bool, Refusal> {
         let bucket = self.bucket(&args.volume, &args.bucket).await?;
         let found = self.object_id(&bucket, &parse_key(&args.key)?).await?;

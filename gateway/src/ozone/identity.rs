@@ -56,7 +56,7 @@ pub(super) enum Refused {
          admin ozone-token`, or add the user to the server's setting ozone.simple_users"
     )]
     NoToken { user: String },
-    #[error("cannot check the token now: {0}")]
+    #[error("token verification is temporarily unavailable: {0}")]
     Unavailable(String),
 }
 
@@ -66,7 +66,7 @@ impl Refused {
             Self::Protocol => Exception::NoSuchProtocol,
             Self::Login(_) | Self::NoToken { .. } => Exception::AccessControl,
             Self::Token { .. } => Exception::InvalidToken,
-            // This makes the client try another gateway.
+            // This exception makes the client fail over to another gateway.
             Self::Unavailable(_) => Exception::Other,
         }
     }
@@ -103,7 +103,8 @@ impl FrontEnd {
         }
     }
 
-    /// Identifies a client that has no token. This must be explicitly allowed in the configuration.
+    /// Identifies a client that connects without a token. The configuration must explicitly allow
+    /// its user name.
     pub(super) async fn claimed(&self, user: &str) -> Result<Caller, Refused> {
         let users = &self.config.simple_users;
         let access_key = users

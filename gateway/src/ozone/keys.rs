@@ -20,7 +20,7 @@ use super::refusal::{Refusal, conflict, failed};
 
 /// Maximum number of keys per delete request.
 const MAX_DELETES: usize = 100_000;
-/// Maximum number of keys that the OM deletes with one log entry.
+/// Maximum number of keys deleted per OM call (one Raft log entry).
 const DELETES_PER_CALL: usize = 1_000;
 
 fn no_such_key(key: &str) -> Refusal {
@@ -68,7 +68,8 @@ impl Command<'_> {
         let (source, target) = (FilePath::parse(&args.key)?, FilePath::parse(&to)?);
         let found = self.find(&bucket, &source, BlockSelection::None).await?;
         let Some(found) = found else {
-            // Only the OM knows whether an earlier attempt of this call has moved the source.
+            // If the source is missing, an earlier attempt may have renamed it. Only the OM can
+            // tell.
             let target = if target.is_root() { target.child(source.name())? } else { target };
             return match source.file_key().zip(target.file_key()) {
                 Some((from, to)) if from != to => self.rename_key(&bucket, from, to).await,
@@ -169,7 +170,8 @@ impl Command<'_> {
         let key = if bucket.has_directories() {
             let path = FilePath::parse(name)?;
             match self.find(bucket, &path, BlockSelection::None).await? {
-                // Only the OM knows whether an earlier attempt has deleted a missing key.
+                // If the key is missing, an earlier attempt may have deleted it. Only the OM can
+                // tell.
                 Some(PathTarget::File(_)) | None => path.file_key(),
                 Some(PathTarget::Directory(_)) => path.directory_key(),
                 Some(PathTarget::Root) => None,
@@ -209,7 +211,8 @@ impl Command<'_> {
         })
     }
 
-    /// Deletes up to [`DELETES_PER_CALL`] keys with one log entry. Returns the outcome for each.
+    /// Deletes up to [`DELETES_PER_CALL`] keys in a single OM call. Returns the outcome for each
+    /// key.
     async fn delete_many(&self, bucket: &Bucket, names: &[String]) -> Vec<Result<(), Refusal>> {
         let mut deletions = Vec::with_capacity(names.len());
         let mut outcomes = Vec::with_capacity(names.len());

@@ -101,9 +101,9 @@ impl Command<'_> {
         Ok(Statuses(statuses))
     }
 
-    /// Returns the position of an entry in the listing. Clients omit a directory's trailing slash,
-    /// so this method must find out whether the entry is a directory. It uses a listing instead of
-    /// a lookup, because the requester may have only list permission.
+    /// Resolves a name to a listing cursor. Clients omit a directory's trailing slash, so this
+    /// method must find out whether the entry is a directory. It uses a listing instead of a
+    /// lookup, because the requester may have only list permission.
     async fn start(
         &self,
         bucket: &Bucket,

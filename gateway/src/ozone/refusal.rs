@@ -26,7 +26,7 @@ impl Refusal {
         Self { status, message: message.into(), can_repeat: false }
     }
 
-    /// Returns a refusal that makes the client repeat the command after a pause.
+    /// Returns a refusal that makes the client back off and retry.
     pub(super) fn busy(message: &str) -> Self {
         Self { can_repeat: true, ..Self::new(Status::ScmInSafeMode, message) }
     }
@@ -53,7 +53,7 @@ impl From<S3Error> for Refusal {
             S3ErrorCode::AccessDenied => Status::PermissionDenied,
             S3ErrorCode::NoSuchBucket => Status::BucketNotFound,
             S3ErrorCode::NoSuchKey => Status::KeyNotFound,
-            // A client that gets this status when it creates a file retries for about 90 seconds.
+            // Clients retry file creation for about 90 seconds when they receive this status.
             S3ErrorCode::ServiceUnavailable | S3ErrorCode::SlowDown => Status::ScmInSafeMode,
             S3ErrorCode::InternalError | S3ErrorCode::StorageFull => Status::InternalError,
             _ => Status::InvalidRequest,
@@ -77,14 +77,14 @@ pub(super) fn failed<R: Debug + std::fmt::Display>(error: &CallError<R>) -> Refu
         }
         CallError::NotApplied(NotApplied::Busy) => Refusal::busy("the cluster is busy"),
         CallError::NotApplied(why) => {
-            warn!(%why, "a call for an Ozone client failed and had no effect");
+            warn!(%why, "internal RPC for an Ozone request failed and had no effect");
             let text = "the cluster is temporarily unavailable";
             // The OM would refuse the same call again.
             let can_repeat = !matches!(why, NotApplied::Refused(_));
             Refusal { can_repeat, ..Refusal::new(Status::ScmInSafeMode, text) }
         }
         CallError::Unknown(why) => {
-            warn!(%why, "a call for an Ozone client failed; its outcome is unknown");
+            warn!(%why, "internal RPC for an Ozone request failed; its outcome is unknown");
             Refusal::new(Status::InternalError, "the outcome of the command is unknown")
         }
     }
@@ -146,7 +146,7 @@ pub(super) fn commit_refused(error: CallError<CommitRejected>) -> Refusal {
             Refusal::new(Status::KeyNotFound, message)
         }
         CommitRejected::PreconditionFailed(_) => {
-            Refusal::new(Status::FileAlreadyExists, "another client has created the file")
+            Refusal::new(Status::FileAlreadyExists, "another client created the file concurrently")
         }
         CommitRejected::QuotaExceeded(_) => Refusal::new(Status::QuotaExceeded, message),
         CommitRejected::ForeignBlock | CommitRejected::NoObjectLock => {

@@ -11,8 +11,9 @@ use types::RaftRole;
 
 use super::call::Command;
 
-/// OM version to report, which determines the request types that clients use. Version 3 requires
-/// the fewest types, and makes clients reject `hsync` locally.
+/// OM version advertised to clients, which determines the request types they send. Advertising
+/// version 3 minimizes the number of request types we have to implement, and makes clients reject
+/// `hsync` locally.
 const OM_VERSION: i32 = 3;
 /// Timeout for fetching the process list. It is short because every client blocks on this call at
 /// startup.
@@ -111,7 +112,7 @@ mod tests {
             assert_eq!((info.kind, info.host.as_str()), (kind as i32, "10.0.0.1"));
             assert_eq!(info.ports, [ServicePort { kind: RPC, value: 9862 }]);
             assert_eq!(info.role.as_ref().map(|role| role.role.as_str()), role);
-            // Clients need the version and the defaults from every OM.
+            // Clients expect every OM entry to include the version and the server defaults.
             let is_om = kind == NodeType::Om;
             assert_eq!((info.version.is_some(), info.defaults.is_some()), (is_om, is_om));
         }

@@ -22,8 +22,8 @@ impl Command<'_> {
     pub(super) async fn create_volume(&self, request: CreateVolume) -> Result<Empty, Refusal> {
         let info = request.info;
         let name = parse_volume(&info.volume)?;
-        // If the user does not name an owner, clients send the local user as both owner and
-        // administrator. The local user may not exist here, so the requester becomes the owner.
+        // By default, clients send their OS user name as both owner and administrator. That user
+        // may not exist in this cluster, so the requester becomes the owner.
         let owner = Some(info.owner).filter(|owner| *owner != info.admin).map(UserId);
         let quota = Quota {
             bytes: quota(info.quota_bytes),
@@ -71,8 +71,8 @@ impl Command<'_> {
         let is_by_user = request.scope == VolumeScope::User as i32;
         let owner = request.user.filter(|_| is_by_user).map(UserId);
         let owner = owner.filter(|owner| *owner != self.caller.user.id);
-        // By default, clients send the local user as the owner. If the local user owns no volumes
-        // here, list all volumes that the requester can access.
+        // By default, clients send their OS user name as the owner. If that user owns no volumes in
+        // this cluster, list all volumes that the requester can access.
         let owner = match owner {
             Some(owner) if self.owns_volumes(&owner).await? => Some(owner),
             _ => None,

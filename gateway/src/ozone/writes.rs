@@ -51,8 +51,7 @@ use crate::ops::Sealing;
 /// Idle timeout of an open encrypted file. It is shorter than for other files, because an encrypted
 /// file cannot release its memory while idle.
 const IDLE_ENCRYPTED: Duration = Duration::from_secs(3600);
-/// Time after which the bytes of an idle file are flushed to the datanodes, which frees the memory
-/// that the file holds.
+/// Idle time after which a file's buffered data is flushed to the datanodes to free memory.
 const IDLE_SEGMENT: Duration = Duration::from_secs(20);
 const LOOK_EVERY: Duration = Duration::from_secs(10);
 /// Maximum number of idle files that are flushed or abandoned concurrently. It is large enough that
@@ -66,7 +65,7 @@ const MAX_COMMITTED: usize = 10_000;
 /// Maximum time that an out-of-order chunk waits for the chunks that precede it.
 const ORDER_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Files that are open on this gateway, keyed by the number that identifies them in the protocol.
+/// Files open for writing on this gateway, keyed by their client-visible session ID.
 pub(super) struct OpenFiles {
     open: Mutex<BTreeMap<u64, Arc<OpenFile>>>,
     /// Recently committed files, each with the access key that wrote it.
@@ -85,7 +84,7 @@ pub(super) struct OpenFile {
     bucket: BucketPath,
     key: ObjectKey,
     condition: WriteCondition,
-    /// Directory that must still exist at the commit.
+    /// Parent directory, which must still exist at commit time.
     parent: Option<ObjectId>,
     used: Mutex<Instant>,
     /// Time after which the file is abandoned if it receives no requests.
@@ -98,10 +97,10 @@ pub(super) struct OpenFile {
 struct FileState {
     opened: OpenedKey,
     sealing: Option<Sealing>,
-    /// The visible blocks, each with its committed length and the stored blocks that contain its
-    /// bytes.
+    /// The client-visible blocks, each with its committed length and the stored blocks that contain
+    /// its bytes.
     blocks: Vec<VisibleBlock>,
-    /// Uncommitted data in the last visible block.
+    /// Uncommitted data in the last client-visible block.
     segment: Option<Segment>,
     /// Whether bytes of an encrypted file were lost. Such a file can never be committed.
     is_lost: bool,
@@ -117,12 +116,12 @@ struct VisibleBlock {
 
 struct Segment {
     sink: BlockSink,
-    /// End of the written bytes, as an offset in the visible block.
+    /// Offset in the client-visible block just past the last byte written.
     end: u64,
 }
 
-/// Reason why a chunk or a PutBlock failed. After [`Self::Failed`], the client requests another
-/// block.
+/// Reason why a WriteChunk or PutBlock request failed. After [`Self::Failed`], the client requests
+/// another block.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum WriteError {
     #[error("the file is not open on this gateway")]
@@ -174,7 +173,7 @@ impl OpenFiles {
 }
 
 /// Abandons files whose clients have disappeared, so that their blocks are freed. For other idle
-/// files, frees only the memory that they hold.
+/// files, only flushes their buffers.
 pub(super) async fn close_idle(front: &FrontEnd, shutdown: &Shutdown) {
     let sweeps = stream::repeat(()).then(move |()| async move {
         tokio::time::sleep(LOOK_EVERY).await;
@@ -191,7 +190,7 @@ pub(super) async fn close_idle(front: &FrontEnd, shutdown: &Shutdown) {
     close_all(sweeps.take_until(shutdown.started()), close).await;
 }
 
-/// Closes the files that each sweep finds, at most [`MAX_CLOSING`] at a time. A few slow files
+/// Closes the idle files found by each sweep, at most [`MAX_CLOSING`] at a time. A few slow files
 /// delay neither the other files nor the next sweep.
 async fn close_all<F, C: Future<Output = ()>>(
     sweeps: impl Stream<Item = Vec<F>>,
@@ -224,7 +223,8 @@ impl OpenFile {
         }
     }
 
-    /// Writes a chunk of a visible block. Chunks may arrive in any order, and more than once.
+    /// Writes a chunk of a client-visible block. Chunks may arrive in any order, and more than
+    /// once.
     pub(super) async fn write(
         &self,
         cx: &OpContext,
@@ -245,7 +245,8 @@ impl OpenFile {
                 return Ok(());
             }
             if block + 1 < state.blocks.len() {
-                // The client has given up on this block. Its late chunks must not reach the next.
+                // The client has abandoned this block. Chunks that arrive late must not end up in
+                // the next block.
                 return Err(WriteError::Order);
             }
             if offset == end {
@@ -261,7 +262,7 @@ impl OpenFile {
         }
     }
 
-    /// Makes the first `length` bytes of a visible block durable.
+    /// Makes the first `length` bytes of a client-visible block durable.
     pub(super) async fn put_block(&self, block: usize, length: u64) -> Result<(), WriteError> {
         let mut state = self.state.lock().await;
         if state.blocks.get(block).is_some_and(|block| block.committed >= length) {
@@ -278,7 +279,7 @@ impl OpenFile {
 }
 
 impl FileState {
-    /// Returns a visible block's end offset. Only the last block can still grow.
+    /// Returns a client-visible block's end offset. Only the last block can still grow.
     fn end(&self, block: usize) -> Result<u64, WriteError> {
         if self.is_lost {
             return Err(WriteError::Lost);
@@ -352,10 +353,10 @@ impl FileState {
         }
     }
 
-    /// Adds a visible block. The uncommitted bytes of the previous block are discarded, and the
-    /// client sends them again. An encrypted file keeps these bytes instead, and the client
-    /// continues after them. Stored blocks that are no longer needed are freed when the file is
-    /// committed or abandoned.
+    /// Starts a new client-visible block. The uncommitted bytes of the previous block are
+    /// discarded, and the client sends them again. An encrypted file keeps these bytes instead, and
+    /// the client continues after them. Stored blocks that are no longer needed are freed when the
+    /// file is committed or abandoned.
     fn add_block(&mut self) -> usize {
         if self.sealing.is_none() {
             self.segment = None;
@@ -369,8 +370,8 @@ impl FileState {
         self.blocks.len() - 1
     }
 
-    /// Returns the stored blocks of a file whose visible blocks have these lengths. Returns `None`
-    /// if the lengths do not match the committed bytes.
+    /// Maps the lengths of a file's client-visible blocks to its stored blocks. Returns `None` if
+    /// the lengths do not match the committed bytes.
     fn cut(&self, lengths: &[(usize, u64)]) -> Option<Vec<CommittedBlock>> {
         if self.sealing.is_some() {
             // An encrypted file cannot be truncated.
@@ -603,13 +604,13 @@ impl Command<'_> {
         committed.map(|_| Empty {}).map_err(commit_refused)
     }
 
-    /// Returns the location to which a client writes a visible block. It is always this gateway.
+    /// Returns the write location for a client-visible block, which always points at this gateway.
     fn write_location(&self, session: u64, block: usize) -> KeyLocation {
         self.location(session, block as u64, WRITE_BLOCK, None)
     }
 }
 
-/// Returns the number and length of a visible block in a commit.
+/// Returns the index and length of a client-visible block listed in a commit request.
 fn visible_block(session: u64, location: &KeyLocation) -> Option<(usize, u64)> {
     let position = location.block.position;
     let block = usize::try_from(position.local).ok()?;

@@ -25,8 +25,8 @@ pub(super) fn buckets(head: &RequestHead) -> Vec<BucketPath> {
     head.bucket_path().into_iter().chain(source.map(|source| source.bucket)).collect()
 }
 
-/// Returns whether one of the buckets charges this user. Returns `false` if this is unknown, which
-/// is safe: users are not charged unless the response says so.
+/// Returns whether Requester Pays applies to this user on any of the buckets. Defaults to `false`
+/// if the lookup fails, which is safe: users are not charged unless the response says so.
 pub(super) async fn is_charged(
     shared: &Shared,
     ids: &CallIds,

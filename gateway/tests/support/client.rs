@@ -276,7 +276,7 @@ impl Raw {
     }
 }
 
-/// Returns the head of a request as a string.
+/// Formats the request line and headers as a string.
 pub fn head_text(method: &str, target: &str, headers: &HeaderMap) -> String {
     let mut text = format!("{method} {target} HTTP/1.1\r\n");
     for (name, value) in headers {

@@ -1,5 +1,5 @@
-//! Authorizes actions that do not affect an existing bucket: managing accounts with their
-//! identities, roles and volumes, and administering the cluster.
+//! Authorization for actions that do not target an existing bucket: account, identity, role and
+//! volume management, and cluster administration.
 
 use om_core::rows::{NativeAcl, NativeRights, RoleRow, UserId, UserRow};
 use om_policy::{
@@ -31,7 +31,7 @@ pub enum AdminAction<'a> {
     /// Read the account-level public access block.
     GetAccountBlock,
     PutAccountBlock,
-    /// Create a bucket in a volume of another account, or for another owner.
+    /// Create a bucket in another account's volume, or on behalf of another owner.
     PlaceBucket(&'a BucketPath),
 }
 
@@ -82,8 +82,8 @@ pub fn administer(
             if !credential_allows(member, action) {
                 return Err(Denied::AccessDenied);
             }
-            // Policies can allow these actions in the member's own account. In other accounts, only
-            // cluster administrators may perform them.
+            // Policies can allow these actions in the requester's own account. In other accounts,
+            // only cluster administrators may perform them.
             let is_of_account =
                 matches!(action, AdminAction::GetAccountBlock | AdminAction::PutAccountBlock);
             if is_of_account && of != Some(&member.account.id) {
@@ -128,9 +128,9 @@ pub fn explain(
                 "policies allow it, but it requires the root user or a cluster administrator";
             if decision.is_allowed { is_not_theirs.to_owned() } else { decision.reason.to_string() }
         }),
-        Identity::User(_) => "it requires a cluster administrator".to_owned(),
+        Identity::User(_) => "the caller must be a cluster administrator".to_owned(),
         Identity::Anonymous | Identity::LogDelivery(_) | Identity::System => {
-            "it requires a signed request".to_owned()
+            "the request must be signed".to_owned()
         }
     };
     format!("{name}: {why}")
@@ -294,7 +294,7 @@ pub fn explain_iam(
             })
         }
         Identity::System | Identity::User(_) | Identity::Anonymous | Identity::LogDelivery(_) => {
-            "it requires an account".to_owned()
+            "the caller must have an account".to_owned()
         }
     };
     format!("{action} on {arn}: {why}")
@@ -326,7 +326,7 @@ fn allow(is_allowed: bool) -> Result<(), Denied> {
     if is_allowed { Ok(()) } else { Err(Denied::AccessDenied) }
 }
 
-/// Evaluates an action on the member's own account. Accounts have no resource policies.
+/// Evaluates an action on the requester's own account. Accounts have no resource policies.
 fn evaluate<T>(
     identity: &Identity,
     member: &Member,
@@ -358,8 +358,8 @@ fn evaluate_resource<T>(
     evaluate_for_owner(member, (action, resource), context, &member.account.id, granted, map)
 }
 
-/// Evaluates an action on a resource of `owner`. If an ACL allows the action, `granted` is how
-/// specifically it matches the member.
+/// Evaluates an action on a resource owned by `owner`. If an ACL allows the action, `granted` is
+/// how specifically that ACL matches the requester.
 fn evaluate_for_owner<T>(
     member: &Member,
     (action, resource): (Action<'_>, &Resource<'_>),

@@ -103,7 +103,7 @@ impl BucketAccessRules {
         self.at == bucket.access_rules
     }
 
-    /// Returns whether ACLs are disabled. Everything in the bucket then belongs to its owner.
+    /// Returns whether ACLs are disabled, in which case the bucket owner owns every object.
     pub fn is_owner_enforced(&self) -> bool {
         self.ownership == Some(ObjectOwnership::BucketOwnerEnforced)
     }

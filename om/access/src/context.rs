@@ -24,8 +24,8 @@ pub enum Target<'a> {
     /// A key, which may or may not exist. The bucket's rules determine whether it can be written or
     /// deleted.
     Key(&'a ObjectKey),
-    /// An object that the request replaces or deletes. Its native ACL may allow this, even if the
-    /// bucket does not.
+    /// An object that the request overwrites or deletes. The object's native ACL may grant access
+    /// even if the bucket does not.
     Replaced(&'a ObjectKey, &'a KeyRow),
     /// All keys with this prefix. A policy matches if it specifies the prefix, with or without a
     /// trailing wildcard.
@@ -180,8 +180,8 @@ impl AuthzContext<'_> {
                 .unwrap_or_else(|| self.accepts_log_source(source))
     }
 
-    /// Returns whether this bucket is the target that the log's owner chose. If the chosen bucket
-    /// was deleted, another account may have created one with the same name. That account must not
+    /// Returns whether this bucket is the originally configured log target. If that bucket was
+    /// deleted, another account may have created one with the same name. That account must not
     /// receive the log.
     fn is_target_of(&self, source: &LogSource) -> bool {
         self.bucket.path() == source.target
@@ -191,9 +191,8 @@ impl AuthzContext<'_> {
     /// Returns whether the bucket accepts the log: `Some(false)` if a policy denies it, and `None`
     /// if nothing allows it.
     ///
-    /// If the log belongs to another account, a policy statement must specifically allow this log.
-    /// ACLs, and statements that allow logs from any account, count only for logs of the bucket's
-    /// owner.
+    /// Cross-account log delivery requires a policy statement specific to the source. ACLs, and
+    /// statements that accept logs from any account, apply only to same-account delivery.
     fn evaluate_log(&self, source: &LogSource, target: Target<'_>) -> Option<bool> {
         let evaluate = |authz: &AuthzContext<'_>| {
             authz.evaluate(Permission::PutObject, target, |is_allowed, reason| match reason {
@@ -238,8 +237,8 @@ impl AuthzContext<'_> {
         self.evaluate(action, target, |_, reason| format!("{action}: {reason}"))
     }
 
-    /// Returns `false` if the requester is not allowed to delete anything in this bucket. If it
-    /// returns `true`, the caller must still check each key.
+    /// Returns `false` if no deletion in this bucket could be authorized. `true` is not a grant:
+    /// each key must still be checked.
     pub fn may_delete_some(&self) -> bool {
         let depends_on_key = self.has_policies() || self.has_native_acls();
         depends_on_key || self.allow(Permission::DeleteObject, Target::KeysUnder("")).is_ok()
@@ -317,7 +316,7 @@ impl AuthzContext<'_> {
             .map_or(Ok(limit), |(action, _)| Err(action))
     }
 
-    /// Checks the ACL that a write sets on its object.
+    /// Returns whether the write may set this ACL on its object.
     ///
     /// A requester who may write an object to a bucket may also choose who can read the object.
     /// S3's own examples rely on this. If the requester is a user or a session, its own policies
@@ -329,8 +328,8 @@ impl AuthzContext<'_> {
         self.may_set_with_write(Permission::PutObjectAcl, target)
     }
 
-    /// Checks the tags that a write sets on its object. ACLs have no permission for tags, so an ACL
-    /// that allows the write also allows its tags.
+    /// Returns whether the write may tag its object. ACLs have no tagging permission, so an ACL
+    /// that allows the write also allows tagging.
     fn may_tag(&self, target: Target<'_>) -> bool {
         if self.is_granted_by_acl(Permission::PutObject, target, &self.identity.principal()) {
             self.may_set_with_write(Permission::PutObjectTagging, target)
@@ -352,8 +351,8 @@ impl AuthzContext<'_> {
             )
     }
 
-    /// Returns whether the requester may learn that a key does not exist. The requester must be
-    /// allowed to list the bucket with this key as the prefix.
+    /// Returns whether a key's absence may be revealed to the requester. This requires permission
+    /// to list the bucket with the key as the prefix.
     pub fn may_see_missing_key(&self, action: Permission, key: &ObjectKey) -> bool {
         !self.is_explicitly_denied(action, Target::Key(key))
             && self.allow(Permission::ListBucket, Target::ListingOf(key)).is_ok()
@@ -551,8 +550,8 @@ impl AuthzContext<'_> {
     }
 }
 
-/// Returns whether the ACL gives access only to the owners of the object and the bucket. Such an
-/// ACL needs no additional permission.
+/// Returns whether the ACL gives access only to the owners of the object and the bucket. Setting
+/// such an ACL needs no additional permission.
 fn grants_nothing_to_others(acl: &AclRequest) -> bool {
     use CannedAcl::{BucketOwnerFullControl, BucketOwnerRead, Private};
     matches!(acl, AclRequest::Canned(Private | BucketOwnerRead | BucketOwnerFullControl))

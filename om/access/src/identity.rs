@@ -1,4 +1,4 @@
-//! Identities: determines which user, role or account a credential currently belongs to.
+//! Resolves a credential to its current user, role or account.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use super::acl::LOG_DELIVERY;
 use super::effective_policies::{EffectivePolicies, IdentityRef};
 use super::{Denied, Requester};
 
-/// Source of parsed policies, which may cache them between requests.
+/// Provides parsed policies. Implementations may cache them across requests.
 pub trait PolicySource {
     fn get(
         &self,
@@ -69,8 +69,8 @@ pub enum Identity {
     Member(Box<Member>),
     /// Trioxide itself.
     System,
-    /// The log delivery service, acting for these source buckets. It may write only to their target
-    /// buckets, each of which must grant it write access.
+    /// The log delivery service, acting for these source buckets. The service may write only to the
+    /// configured target buckets, and only if they grant it access.
     LogDelivery(Vec<LogSource>),
 }
 

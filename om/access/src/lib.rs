@@ -11,8 +11,8 @@
 //! - An explicit denial applies to everybody, including the bucket's owner and administrators. The
 //!   only exception is that the owner can always read and replace the bucket policy itself, unless
 //!   the owner gave up this right.
-//! - An object belongs to the account that wrote it. The bucket's owner cannot read it, unless the
-//!   bucket's settings allow this.
+//! - An object belongs to the account that wrote it. The bucket owner can read another account's
+//!   object only if granted access.
 //! - If a bucket has no access settings, authorization needs no extra row reads.
 //!
 //! All functions here are pure. They read `om-core` rows but never modify them.

@@ -1,4 +1,5 @@
-//! Maps Apache Ozone's native ACLs to S3 permissions. They can allow access, but never deny it.
+//! Maps Apache Ozone's native ACLs to S3 permissions. Native ACLs can grant access, but never deny
+//! it.
 //!
 //! Ozone checks rights on every level of the path to a key. Here, a right on the requested resource
 //! is sufficient. S3 has a single permission for creating and for overwriting a key, so
@@ -25,9 +26,11 @@ pub(super) enum RequiredRight {
     OnBucket(NativeRights),
     /// The bucket or the listed prefix.
     Listing,
-    /// The bucket and the longest matching prefix. Their rights are combined.
+    /// Requires rights on the bucket or the longest matching prefix. Rights from both ACLs are
+    /// combined.
     OnPrefix(NativeRights),
-    /// The object and the longest matching prefix. Their rights are combined.
+    /// Requires rights on the object or the longest matching prefix. Rights from both ACLs are
+    /// combined.
     OnObject(NativeRights),
 }
 
@@ -133,15 +136,15 @@ impl NativeAcls {
         std::iter::once(&self.bucket).chain(self.prefixes.values())
     }
 
-    /// Returns whether a longer prefix that begins with `directory` has an ACL.
+    /// Returns whether any prefix strictly below `directory` has its own ACL.
     pub(super) fn has_within(&self, directory: &str) -> bool {
         let range = (Excluded(directory.as_bytes()), Unbounded);
         let next = self.prefixes.range::<[u8], _>(range).next();
         next.is_some_and(|(prefix, _)| prefix.starts_with(directory.as_bytes()))
     }
 
-    /// Returns the ACL of the longest prefix that matches `key`, which can also be the prefix of a
-    /// listing.
+    /// Returns the ACL on the longest prefix that matches `key`. `key` may be an object key or a
+    /// listing prefix.
     pub(super) fn above(&self, key: &str) -> Option<&NativeAcl> {
         let key = key.as_bytes();
         let mut end = key.len();

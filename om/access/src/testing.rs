@@ -58,7 +58,7 @@ impl Namespace {
         C::answer(&answer).expect("the encoded value decodes")
     }
 
-    /// Returns the current time, which advances with the log.
+    /// Returns the simulated time, which advances with each log entry.
     pub(crate) fn now(&self) -> Timestamp {
         Timestamp(1_000 * (self.log + 1))
     }

@@ -77,7 +77,7 @@ pub enum AccountRejected {
     #[error(transparent)]
     Invalid(#[n(0)] EnsureUserRejected),
     #[n(3)]
-    #[error("no other administrator of the cluster has an access key")]
+    #[error("no other cluster administrator has an access key")]
     LastAdministrator,
     #[n(4)]
     #[error("the account still has {0}")]
@@ -107,14 +107,16 @@ impl AccountNames<'_> {
         }
         // Account numbers have 12 digits. An id must not look like the number of another account.
         if is_number(id) {
-            return invalid("user id: must not be a 12-digit number, like an account number");
+            return invalid(
+                "user id: must not be a 12-digit number (reserved for account numbers)",
+            );
         }
         check_display_name(&self.user.display_name)?;
         self.email.map_or(Ok(()), check_email)?;
         // In an ARN, a volume can take the place of the AWS account number, so the two must be
         // distinguishable.
         if self.volume.is_some_and(|volume| is_number(volume.as_str())) {
-            return invalid("volume: must not be a 12-digit number, like an account number");
+            return invalid("volume: must not be a 12-digit number (reserved for account numbers)");
         }
         Ok(())
     }
@@ -140,8 +142,8 @@ fn check_email(email: &str) -> Result<(), EnsureUserRejected> {
 const RESERVED: [&str; 3] = ["anonymous", "system", "log-delivery"];
 
 impl CreateAccount {
-    /// Validates the names as for accounts defined in the configuration, and also checks that the
-    /// id is usable in policies and paths.
+    /// Applies the same name validation as for accounts in the configuration file, and also checks
+    /// that the id is usable in policies and paths.
     pub fn check(&self) -> Result<(), AccountRejected> {
         let id = &self.user.id.0;
         let is_plain =

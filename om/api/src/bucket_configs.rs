@@ -18,8 +18,8 @@ pub struct GetBucketConfig {
     pub kind: ConfigKind,
 }
 
-/// The requested setting of a bucket. If the bucket does not have one, the gateway sends the
-/// response that S3 defines for this kind of setting.
+/// The requested bucket setting. If it is unset, the gateway sends the "not configured" response
+/// that S3 defines for that setting.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct BucketConfig {
     #[n(0)]

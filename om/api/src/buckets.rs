@@ -61,7 +61,8 @@ pub struct BucketInfo {
     #[n(10)]
     #[cbor(default)]
     pub quota: Quota,
-    /// `None` for a bucket from an earlier release until its objects have been counted.
+    /// `None` if the bucket was created by an earlier release and its objects have not been counted
+    /// yet.
     #[n(11)]
     pub usage: Option<Usage>,
 }
@@ -144,7 +145,7 @@ pub enum BucketPurpose {
     ObjectLock,
 }
 
-/// Enables or suspends versioning. Once enabled, versioning can be suspended, but not removed.
+/// Enables or suspends versioning. Once enabled, versioning can be suspended, but never disabled.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct SetVersioning {
     #[n(0)]
@@ -219,7 +220,7 @@ pub struct ListBuckets {
     pub by: Requester,
     #[n(1)]
     pub prefix: String,
-    /// Returns only names after this one.
+    /// Pagination cursor: the listing starts after this name.
     #[n(2)]
     pub after: Option<String>,
     #[n(3)]

@@ -55,7 +55,7 @@ pub enum RenameRejected {
     OntoItself,
     /// The client has already used the token for another request.
     #[n(6)]
-    #[error("the token was already used for another request")]
+    #[error("the idempotency token was already used for another request")]
     TokenOfAnother,
     #[n(7)]
     #[error("the object changed after authorization; retry")]

@@ -7,7 +7,7 @@ use minicbor::{Decode, Encode};
 use om_types::AuthType;
 use types::{AclRequest, Millis, RequestId};
 
-/// Properties of a request. The gateway only reports them, and the OM evaluates them.
+/// Request attributes, collected by the gateway and evaluated by the OM.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
 pub struct RequestContext {
     /// Client address, if the gateway can determine it.
@@ -46,8 +46,8 @@ pub struct RequestContext {
     /// ACL that the request sets on a new or existing bucket or object.
     #[n(12)]
     pub acl: Option<AclRequest>,
-    /// The request is recorded in an access log, which also shows whether an ACL was needed to
-    /// allow the request.
+    /// Whether the request is access-logged. If so, the log record must show whether authorization
+    /// depended on an ACL.
     #[n(13)]
     pub is_logged: bool,
     /// `x-amz-request-payer: requester`.

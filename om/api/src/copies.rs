@@ -52,9 +52,8 @@ pub struct CopyKey {
     /// customer-provided key (SSE-C).
     #[n(14)]
     pub same_key_as: Option<ObjectId>,
-    /// Website redirect of the copy, which is never inherited from the source. It is ignored if
-    /// `attributes` replaces the source's attributes, because the new ones already contain the
-    /// redirect.
+    /// Website redirect for the copy; never inherited from the source. Ignored if `attributes`
+    /// supplies replacement attributes, which carry their own redirect.
     #[n(15)]
     pub website_redirect: Option<String>,
 }

@@ -47,7 +47,7 @@ pub struct DestinationState {
 pub struct DeadEvent {
     #[n(0)]
     pub destination: String,
-    /// The document that could not be delivered.
+    /// The undelivered event's payload.
     #[n(1)]
     pub event: String,
     #[n(2)]

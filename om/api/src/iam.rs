@@ -13,7 +13,7 @@ pub enum IamService {
     Iam,
     #[n(1)]
     Sts,
-    /// Delegation tokens, which AWS does not have.
+    /// Delegation token calls, an extension to the AWS API.
     #[n(2)]
     Delegation,
     /// Native ACLs of Apache Ozone.

@@ -44,8 +44,8 @@ pub enum Requester {
     /// Trioxide itself, for example when provisioning the configured users and buckets.
     #[n(2)]
     System,
-    /// A gateway that delivers the access logs of these buckets. It may only write to the target of
-    /// each log.
+    /// A gateway delivering access logs for these buckets. It may write only to their configured
+    /// log targets.
     #[n(3)]
     LogDelivery {
         #[n(0)]
@@ -196,7 +196,7 @@ pub struct KeyPair {
 pub struct CreateSecret {
     #[n(0)]
     pub by: Requester,
-    /// `None` means the requester. Only administrators may specify another user.
+    /// Target user; defaults to the requester. Only administrators may specify another user.
     #[n(1)]
     pub user: Option<UserId>,
     /// Whether to create a second secret if the user already has one. The first one stays valid
@@ -235,7 +235,7 @@ pub enum SecretRejected {
     #[n(1)]
     #[error("no such user")]
     NoSuchUser,
-    /// The user already has a secret, and the request does not ask for a second one with `rotates`.
+    /// The user already has a secret, and `rotates` was not set.
     #[n(2)]
     #[error("the user already has a secret: revoke it first")]
     SecretExists,
@@ -243,13 +243,13 @@ pub enum SecretRejected {
     #[error("the user has no such secret")]
     NoSecret,
     #[n(4)]
-    #[error("the user has two secrets: revoke one first")]
+    #[error("the user already has two secrets: revoke one first")]
     TooMany,
     #[n(5)]
     #[error("the access key is in use, or was deleted and cannot be used again")]
     AccessKeyTaken,
     #[n(6)]
-    #[error("not a usable {0}")]
+    #[error("invalid {0}")]
     Invalid(#[n(0)] String),
 }
 
@@ -270,7 +270,7 @@ pub struct UserInfo {
     pub is_admin: bool,
     #[n(3)]
     pub access_keys: Vec<AccessKeyId>,
-    /// Account id in ARNs.
+    /// Account id as it appears in ARNs.
     #[n(4)]
     pub account_id: Option<String>,
     /// `None` means `s3v`.
@@ -365,7 +365,7 @@ pub enum EnsureUserRejected {
     #[error("the e-mail address belongs to another user")]
     EmailTaken,
     #[n(2)]
-    #[error("not a usable {0}")]
+    #[error("invalid {0}")]
     Invalid(#[n(0)] String),
     /// The account already belongs to a different volume and cannot be moved.
     #[n(3)]

@@ -40,8 +40,8 @@ pub struct OpenKey {
     /// `None` means STANDARD.
     #[n(7)]
     pub storage_class: Option<String>,
-    /// Object to which the written bytes will be appended. They are replicated and encrypted like
-    /// this object, and other settings in this request are ignored.
+    /// Append target. The appended bytes inherit its replication and encryption, overriding the
+    /// settings in this request.
     #[n(8)]
     pub appends_to: Option<ObjectId>,
 }
@@ -365,7 +365,7 @@ pub struct ObjectInfo {
     pub checksum: Option<ObjectChecksum>,
     #[n(6)]
     pub owner: DisplayUser,
-    /// Present in a bucket that has been versioned.
+    /// Set if versioning has ever been enabled on the bucket.
     #[n(7)]
     pub version: Option<VersionId>,
     /// Number of parts in the upload that created the object. `None` if it was written in one
@@ -461,7 +461,7 @@ pub enum LookupRejected {
     Encryption(#[n(0)] EncryptionRejected),
 }
 
-/// Changes a property of a version. Everything else, such as its ETag, stays the same.
+/// Updates one property of an object version, leaving the ETag and everything else unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct UpdateVersion {
     #[n(0)]
@@ -499,7 +499,7 @@ pub enum VersionChange {
 
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct VersionUpdated {
-    /// Present in a bucket that has been versioned.
+    /// Set if versioning has ever been enabled on the bucket.
     #[n(0)]
     pub version: Option<VersionId>,
 }

@@ -202,7 +202,7 @@ rpc::service! {
         78 delete_account(DeleteAccount) -> (), rejects AccountRejected, from [Gateway, Admin];
         /// Creates or updates an account from the configuration. The call is idempotent.
         63 ensure_user(EnsureUser) -> UserInfo, rejects EnsureUserRejected, from [Admin];
-        /// Creates or updates the identities of an account from the configuration. Returns the
+        /// Creates or updates an account's identities to match the configuration. Returns the
         /// number of changes.
         69 ensure_identities(EnsureIdentities) -> u32,
             rejects EnsureIdentitiesRejected, from [Admin];

@@ -22,8 +22,8 @@ pub struct ListKeys {
     /// Maximum number of keys and common prefixes, at most 1,000.
     #[n(5)]
     pub limit: u32,
-    /// Returns the subdirectories of a file system bucket as keys that end in a slash and have
-    /// their own properties, not as common prefixes. This requires the delimiter `/`.
+    /// Lists a file system bucket's subdirectories as slash-terminated keys with their own
+    /// metadata, instead of as common prefixes. Requires the delimiter `/`.
     #[n(6)]
     #[cbor(default)]
     pub directories: bool,

@@ -20,7 +20,7 @@ pub struct MoveOffer {
 
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct MoveWork {
-    /// The open write to copy the data into. To cancel the move, abandon its session.
+    /// Write session that receives the copied data. Abandoning it cancels the move.
     #[n(0)]
     pub to: OpenedKey,
     #[n(1)]

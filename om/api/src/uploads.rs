@@ -417,8 +417,7 @@ pub struct ListUploads {
     pub delimiter: Option<String>,
     #[n(4)]
     pub key_marker: Option<String>,
-    /// The page starts after this upload of the key `key_marker`. `None` skips all uploads of that
-    /// key.
+    /// Resume after this upload id within `key_marker`. `None` skips all uploads for that key.
     #[n(5)]
     pub upload_marker: Option<UploadId>,
     #[n(6)]

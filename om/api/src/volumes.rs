@@ -58,7 +58,7 @@ pub struct ListVolumes {
     pub owner: Option<UserId>,
     #[n(2)]
     pub prefix: String,
-    /// Returns only names after this one.
+    /// Pagination cursor: the listing starts after this name.
     #[n(3)]
     pub after: Option<VolumeName>,
     #[n(4)]
@@ -119,7 +119,7 @@ pub struct ListVolumeBuckets {
     pub volume: VolumeName,
     #[n(2)]
     pub prefix: String,
-    /// Returns only names after this one.
+    /// Pagination cursor: the listing starts after this name.
     #[n(3)]
     pub after: Option<BucketName>,
     #[n(4)]
@@ -151,7 +151,7 @@ pub enum VolumeRejected {
     #[n(6)]
     #[error("no such bucket")]
     NoSuchBucket,
-    /// Deleting the volume would leave accounts without a volume for their buckets.
+    /// The volume cannot be deleted because accounts are still assigned to it.
     #[n(7)]
     #[error("the volume is still assigned to accounts")]
     HasAccounts,
@@ -160,7 +160,7 @@ pub enum VolumeRejected {
     #[error("the volume s3v cannot be deleted or given an owner")]
     Permanent,
     #[n(9)]
-    #[error("invalid volume name: it must not be a 12-digit number, like an account number")]
+    #[error("invalid volume name: it must not be a 12-digit number (reserved for account numbers)")]
     InvalidName,
 }
 

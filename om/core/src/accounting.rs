@@ -1,10 +1,10 @@
 //! Tracks byte and object usage per bucket and volume.
 //!
-//! Every command runs on [`Accounted`] tables. They compare each changed object or part row with
-//! its previous value, and write the new usage of the bucket and volume in the same log entry. The
-//! usage is therefore exact after every entry, and new commands need no accounting code.
+//! Every command runs on [`Accounted`] tables. This wrapper compares each changed object or part
+//! row with its previous value, and writes the new usage of the bucket and volume in the same log
+//! entry. The usage is therefore exact after every entry, and new commands need no accounting code.
 //!
-//! The tables also record changes to volumes, buckets and keys for change feed consumers
+//! The wrapper also records changes to volumes, buckets and keys for change feed consumers
 //! ([`changes`](crate::changes)).
 
 use std::cell::RefCell;
@@ -73,7 +73,7 @@ fn decode_usage(table: Table, decoder: &mut Decoder<'_>) -> Result<Usage, minicb
         decoder.skip()?;
         return Ok(Usage { bytes: decoder.u64()?, objects: 0 });
     }
-    // The size is the fourth field of the head, which is the first field of the row.
+    // The row's first field is the `KeyHead`, and the size is the fourth field within it.
     decoder.array()?;
     for _ in 0..3 {
         decoder.skip()?;
@@ -83,8 +83,8 @@ fn decode_usage(table: Table, decoder: &mut Decoder<'_>) -> Result<Usage, minicb
 
 /// Subtracts `before` from a total and adds `after`.
 ///
-/// Copies share their blocks, so clients can store more than 2^64 bytes. The byte total then wraps
-/// around, and is exact again once enough objects have been deleted.
+/// Copies share blocks, so logical usage can exceed 2^64 bytes. The byte total then wraps around,
+/// and is exact again once enough objects have been deleted.
 pub(crate) fn move_usage(total: &mut Usage, before: Usage, after: Usage) {
     // Do not panic on an incorrect total, because every member would crash on the same log entry.
     // Clamp the total to 0 instead; [`invariants`](crate::invariants) reports the mismatch.
@@ -111,7 +111,7 @@ pub(crate) fn put_volume_row(
     }
 }
 
-/// Usage of a bucket whose rows the current command changes.
+/// Pending usage update for a bucket modified by the current command.
 struct BucketChange {
     bucket: BucketId,
     /// Usage before the command.
@@ -137,9 +137,11 @@ struct Accounted<'t> {
     buckets: Vec<BucketChange>,
     /// `None` if changes are not being recorded.
     changes: Option<&'t mut EntryChanges>,
-    /// Keys of the volumes and buckets to record at the end of the command.
+    /// Keys of the modified volumes and buckets, to be added to the change feed when the command
+    /// finishes.
     touched: Vec<(Kind, Vec<u8>)>,
-    /// First fault during a write. Writes cannot return an error, so [`Self::finish`] returns it.
+    /// First storage fault hit while writing. The write methods cannot return errors, so
+    /// [`Self::finish`] reports it.
     fault: Option<StorageFault>,
 }
 
@@ -159,7 +161,7 @@ impl<'t> Accounted<'t> {
         }
     }
 
-    /// Marks a volume or bucket to be recorded at the end of the command.
+    /// Queues a volume or bucket to be added to the change feed when the command finishes.
     fn touch(&mut self, kind: Kind, key: &[u8]) {
         let is_known = |(of, touched): &(Kind, Vec<u8>)| *of == kind && touched == key;
         if self.changes.is_some() && !self.touched.iter().any(is_known) {
@@ -230,8 +232,8 @@ impl<'t> Accounted<'t> {
             return Ok(());
         }
         // During a rolling upgrade, members on an earlier release apply the same entries without
-        // counting. Counting therefore starts only after the first command that earlier releases do
-        // not support.
+        // tracking usage. Tracking therefore starts only after the first command that earlier
+        // releases do not support.
         if self.tables.get(META, USAGE_COUNTED)?.is_none()
             && self.tables.get(META, NEXT_UNCOUNTED)?.is_none()
         {
@@ -257,8 +259,8 @@ impl<'t> Accounted<'t> {
         Ok(())
     }
 
-    /// Marks a volume or bucket to be recorded if the command changes its quota. `quota` extracts
-    /// the quota from a usage row.
+    /// Queues a volume or bucket for the change feed if the command changes its quota. `quota`
+    /// extracts the quota from a usage row.
     fn quota_stored(
         &mut self,
         kind: Kind,

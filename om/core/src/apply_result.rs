@@ -7,7 +7,7 @@ use tables::StorageFault;
 pub enum ApplyError<R> {
     /// The request was rejected. All members reject it for the same reason.
     Rejected(R),
-    /// This member cannot continue.
+    /// A storage fault, which is fatal to this cluster member.
     Fault(StorageFault),
 }
 
@@ -24,11 +24,11 @@ impl<R> ApplyError<R> {
 /// Result of a command or query. The `?` operator propagates both rejections and faults.
 pub type ApplyResult<T, R> = Result<T, ApplyError<R>>;
 
-/// A reply or a rejection, on which all members agree. The outer error is a fault local to this
-/// member.
+/// The inner result is the reply or rejection, which is identical on every replica. The outer error
+/// is a local storage fault.
 pub type Outcome<T, R> = Result<Result<T, R>, StorageFault>;
 
-/// Separates rejections, on which all members agree, from faults.
+/// Separates deterministic rejections from storage faults.
 pub fn outcome<T, R>(applied: ApplyResult<T, R>) -> Outcome<T, R> {
     match applied {
         Ok(answer) => Ok(Ok(answer)),

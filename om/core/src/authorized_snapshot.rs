@@ -9,8 +9,8 @@ use types::Acl;
 
 use crate::rows::{KeyRow, NativeAcl, Sequence, Tags};
 
-/// State of an object that the authorization was based on. A command with a snapshot is rejected if
-/// the object has changed since. The OM then authorizes the request again.
+/// An object's state at the time the request was authorized. A command with a snapshot is rejected
+/// if the object has changed since. The OM then authorizes the request again.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub enum AuthorizedSnapshot {
     #[n(0)]

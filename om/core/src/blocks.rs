@@ -59,7 +59,10 @@ impl FreedBlocks {
         // The first additional reference creates the row, and dropping the last one deletes it. A
         // count of zero would mean that a reference was dropped twice.
         if extra == 0 {
-            return Err(rows::malformed(BLOCK_REFS, &format!("{block} has a count of zero")));
+            return Err(rows::malformed(
+                BLOCK_REFS,
+                &format!("{block} has a stored reference count of zero"),
+            ));
         }
         if extra == 1 {
             tables.delete(BLOCK_REFS, &key);
@@ -114,8 +117,8 @@ impl FreedBlocks {
     ) -> Result<(), StorageFault> {
         for (ordinal, blocks) in (0..).zip(self.blocks.chunks(BLOCKS_PER_ROW)) {
             let key = ReclaimKey { freed, log, ordinal }.encode();
-            // The key contains the index of this entry, so the row cannot exist yet. Replacing a
-            // row would leak its blocks.
+            // The row key includes this entry's log index, so the row cannot exist yet. Overwriting
+            // a row would leak its blocks.
             debug_assert!(
                 tables.get(DELETED, &key)?.is_none(),
                 "entry {log} has freed blocks twice"

@@ -71,8 +71,8 @@ impl EntryChanges {
         self.count += 1;
         self.last = self.bytes.len();
         let length = |bytes: &[u8]| {
-            // The length `DELETED` marks a deletion. No row is that long, because a row must fit
-            // into a log entry.
+            // `DELETED` is a sentinel length that marks a deletion. No real row is that long,
+            // because a row must fit in a log entry.
             assert!(bytes.len() < DELETED as usize, "row too large: {} bytes", bytes.len());
             bytes.len() as u32
         };

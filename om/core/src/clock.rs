@@ -1,4 +1,4 @@
-//! Decides whether the leader's clock can be trusted before data is deleted permanently.
+//! Guards against permanently deleting data when the leader's clock is wrong.
 //!
 //! Lock expiry, object expiration and credential removal depend on the date, and none of them can
 //! be undone. One wall clock is not enough for these decisions, because a bad time source can move
@@ -12,7 +12,7 @@
 //! pause, the wall clock is correct but seems to have jumped. The monitor therefore accepts a jump
 //! once both clocks have advanced at the same rate for a configured time. An administrator can
 //! confirm the jump sooner. This gives the following guarantee: **a clock that is wrong for less
-//! than the configured time never makes data due too early.**
+//! than the configured time never causes data to expire early.**
 
 use types::{Millis, SteadyTime, Timestamp};
 
@@ -24,8 +24,8 @@ pub use om_types::ClockJump;
 /// A larger difference is a clock jump.
 const TOLERANCE: Millis = Millis(1_000);
 
-/// Age at which the anchor is replaced by a newer reading. This limits the combined effect of clock
-/// steps within [`TOLERANCE`] to one second per interval.
+/// Maximum age of the reference reading (the anchor). Refreshing it only this often limits the
+/// cumulative effect of clock steps within [`TOLERANCE`] to one second per interval.
 const ANCHOR_FOR: Millis = Millis(10_000);
 
 /// Maximum expected age of a recorded time when a member reads it. The monitor keeps its own time
@@ -56,9 +56,9 @@ impl Anchor {
         self.0.wall + steady.since(self.0.steady)
     }
 
-    /// Returns whether the wall clock has advanced as fast as the monotonic clock since the anchor.
-    /// If so, and the anchor is old, `now` becomes the new anchor, so that slow drift does not add
-    /// up to a jump.
+    /// Returns whether the wall clock has kept pace with the monotonic clock since the anchor. If
+    /// so, and the anchor is old, `now` becomes the new anchor, so that slow drift does not add up
+    /// to a jump.
     fn holds(&mut self, now: Reading) -> bool {
         let is_even = self.wall_at(now.steady).0.abs_diff(now.wall.0) <= TOLERANCE.0;
         if is_even && now.steady.since(self.0.steady) >= ANCHOR_FOR {
@@ -88,11 +88,11 @@ impl ClockMonitor {
         Self { trusted: Anchor(now), jump: None, trust_after }
     }
 
-    /// Continues from a time that a leader recorded, regardless of this machine's wall clock.
-    /// `boot` is this machine's boot id: its monotonic clock restarts with every boot.
+    /// Resumes from the time last persisted by a leader, ignoring this machine's wall clock. `boot`
+    /// is this machine's boot id: its monotonic clock restarts with every boot.
     pub fn resume(&mut self, recorded: &RecordedTime, steady: SteadyTime, boot: u64) {
-        // If this machine recorded the time and has not restarted, its monotonic clock kept
-        // running.
+        // The monotonic readings are comparable only if this machine recorded the time and has not
+        // rebooted since.
         let since = if recorded.boot == boot { steady.since(recorded.steady) } else { Millis(0) };
         let time = recorded.time + since;
         if self.expected(steady).0.abs_diff(time.0) > RECORDED_AGO.0 {
@@ -107,13 +107,14 @@ impl ClockMonitor {
         self.jump = None;
     }
 
-    /// Returns the current time according to the monotonic clock. The leader records it.
+    /// Estimates the current time from the monotonic clock. This is the time that the leader
+    /// persists.
     pub fn expected(&self, steady: SteadyTime) -> Timestamp {
         self.trusted.wall_at(steady)
     }
 
-    /// Restarts a jump's waiting period if another machine disagrees with the wall clock.
-    /// `is_disputed` is called only if there is a jump.
+    /// Restarts the waiting period for accepting a clock jump if another machine disagrees with the
+    /// local wall clock. `is_disputed` is called only while a jump is pending.
     pub fn check_dispute(&mut self, steady: SteadyTime, is_disputed: impl FnOnce() -> bool) {
         if let Some(jump) = &mut self.jump
             && is_disputed()
@@ -139,7 +140,7 @@ impl ClockMonitor {
         TimeRange { earliest: now.wall.min(expected), latest: now.wall.max(expected) }
     }
 
-    /// Returns the last observed jump if it has not been accepted yet.
+    /// Returns the most recent clock jump, unless it has already been accepted.
     pub fn jump(&self, now: Reading) -> Option<ClockJump> {
         let Jump { since, .. } = self.jump?;
         let expected = self.expected(now.steady);
@@ -161,7 +162,7 @@ mod tests {
     const START: u64 = 1_790_000_000_000;
 
     /// A simulated machine: the real time, a wall clock that may be wrong, and a monotonic clock
-    /// that may have missed some time.
+    /// that may have been paused.
     struct Machine {
         time: u64,
         ahead: i64,
@@ -298,7 +299,7 @@ mod tests {
     fn drift_and_small_corrections_are_not_jumps() {
         let mut machine = Machine::new();
         for second in 0..3 * 3600 {
-            // 500 ppm, the maximum rate at which a time service slews a clock.
+            // 500 ppm, the maximum rate at which NTP slews a clock.
             machine.ahead = second / 2;
             assert_eq!(machine.run(1_000), (machine.ahead, machine.ahead));
         }

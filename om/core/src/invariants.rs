@@ -80,7 +80,7 @@ fn volumes_exist(tables: &dyn ReadTables, found: &mut Vec<String>) -> Result<(),
     })?;
     for volume in named.iter().filter(|volume| !volume.is_s3v()) {
         if crate::namespace::volume(tables, volume)?.is_none() {
-            found.push(format!("the volume {volume} of an account or bucket does not exist"));
+            found.push(format!("an account or bucket references nonexistent volume {volume}"));
         }
     }
     Ok(())
@@ -129,19 +129,21 @@ fn reference_counts_match(
         let there = extra.remove(key).unwrap_or(0);
         if there != u64::from(counted) {
             found.push(format!(
-                "a block has {there} references besides the first, but its row counts {counted}"
+                "a block has {there} extra references, but its row records {counted}"
             ));
         }
         Ok(())
     })?;
-    found.extend(extra.values().map(|there| {
-        format!("a block has {there} references besides the first, but no row counts them")
-    }));
+    found.extend(
+        extra.values().map(|there| {
+            format!("a block has {there} extra references but no reference count row")
+        }),
+    );
     let mut deleted = BTreeSet::new();
     each_row(tables, tables::DELETED, |_, row: ReclaimRow| {
         for block in row.blocks {
             if !deleted.insert(block) {
-                found.push(format!("{block} is deleted twice"));
+                found.push(format!("{block} is queued for deletion twice"));
             }
             if references.contains_key(&block) || handed_out.contains(&block) {
                 found.push(format!("{block} is deleted but still in use"));

@@ -74,7 +74,7 @@ pub use commands::{
 pub use commands::{ExpireVersions, PlannedExpiration, VersionExpiry, VersionsExpired};
 pub use commands::{MoveBytes, MoveBytesRejected, MoveVersions, VersionMove, VersionPlace};
 pub use commands::{ReviveEvents, SettleEvents, Undeliverable};
-/// Types that commands share with requests and replies.
+/// Types shared by commands, requests and replies.
 pub use om_types::{
     AccountResource, AppendBase, CommittedBlock, CompletedPart, ConditionFailed, ConfigChange,
     CopyAttributes, DeletedKey, InvalidLogTarget, KeyDeletion, PathConflict, ReadConditions,

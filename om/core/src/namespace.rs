@@ -28,8 +28,8 @@ pub fn bucket_by_name(
     let bucket = bucket(tables, id)?.ok_or_else(|| {
         StorageFault(format!("the bucket name {name} refers to {id}, which does not exist"))
     })?;
-    // The entry that creates a bucket stores both rows, and a bucket is never renamed. If the rows
-    // differed, a client would get the objects of another bucket.
+    // The name index and the bucket row are written together, and buckets are never renamed. A
+    // mismatch would expose another bucket's objects.
     if bucket.name != *name || bucket.volume != *volume {
         return Err(rows::malformed(BUCKET_NAMES, &format!("{name} refers to {}", bucket.name)));
     }
@@ -86,7 +86,7 @@ pub fn current(
     }
 }
 
-/// Returns the current version without its body. This is enough to check conditions.
+/// Returns only the current version's `KeyHead`, which is enough to check preconditions.
 pub fn current_head(
     tables: &dyn ReadTables,
     bucket: BucketId,
@@ -122,7 +122,8 @@ pub fn version(
         (Some(VersionRow::Object(row)), Some(_)) => Ok(row),
         (Some(VersionRow::Marker(marker)), _) => Err(Missing::DeleteMarker(marker.version)),
         (None, Some(_)) => Err(Missing::Version),
-        // If a key has no current object, its newest version cannot be an object either.
+        // A key without a current object must have either no versions or a delete marker as its
+        // newest version.
         (Some(VersionRow::Object(_)) | None, None) => Err(Missing::Key),
     })
 }
@@ -214,8 +215,8 @@ pub fn recorded_time(tables: &dyn ReadTables) -> Result<Option<RecordedTime>, St
 pub struct PlacedPiece {
     pub object_offset: u64,
     pub piece: Piece,
-    /// End of the object's bytes in the block. A reader's token must cover the block up to this
-    /// offset.
+    /// Offset within the block at which this object's data ends. A reader's token must cover the
+    /// block up to this offset.
     pub readable: u64,
 }
 

@@ -41,7 +41,7 @@ pub fn reclaim(
     Ok(found)
 }
 
-/// Result of one step of the open session scan.
+/// Result of one step of the scan for stale write sessions.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct OldSessions {
     pub objects: Vec<ObjectId>,

@@ -98,8 +98,8 @@ pub fn check_part(
     })
 }
 
-/// Compares the usage after a write with the quotas. `change` returns what the write adds and what
-/// it frees. It is called only if there is a quota.
+/// Checks that a write stays within the quotas. `change` returns the usage added and freed by the
+/// write, and is called only if a quota is set.
 fn check(
     tables: &dyn ReadTables,
     bucket: BucketId,

@@ -62,7 +62,7 @@ impl Sealed {
     }
 }
 
-/// Returns the stored size of an object with `size` bytes.
+/// Returns the stored size of an object whose plaintext is `size` bytes long.
 pub fn stored_size(body: &KeyBody, size: u64) -> u64 {
     match (&body.encryption, body.parts.as_slice()) {
         (None, _) => size,

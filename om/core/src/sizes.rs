@@ -51,7 +51,7 @@ pub(crate) fn part_mismatch(row: &PartRow) -> Option<&'static str> {
 pub(crate) fn assert_kept(was_right: bool, mismatch: Option<&'static str>) {
     assert!(
         !was_right || mismatch.is_none(),
-        "a command would store a wrong size: {}",
+        "a command would store an inconsistent size: {}",
         mismatch.unwrap_or_default()
     );
 }

@@ -168,7 +168,7 @@ impl Namespace {
         items
     }
 
-    /// Returns the current time, which advances with the log.
+    /// Returns the simulated time, which advances with each log entry.
     pub(crate) fn now(&self) -> Timestamp {
         Timestamp(1_000 * (self.log + 1))
     }

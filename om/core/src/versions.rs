@@ -2,7 +2,7 @@
 //! [`VERSIONS`]. File system buckets have only current objects.
 //!
 //! If a key has versions but no row in [`KEYS`], its current version is a delete marker. Every
-//! change to the stack maintains these rules:
+//! change to a key's versions maintains these invariants:
 //! - Without a row in [`KEYS`], the newest row in [`VERSIONS`] is a delete marker, never an object.
 //! - At most one version is the null version. [`NULL_VERSIONS`] contains its sequence number if,
 //!   and only if, it is in [`VERSIONS`].
@@ -168,7 +168,7 @@ pub(crate) fn check_newer(
     sequence: Sequence,
 ) -> Result<(), StorageFault> {
     if newest >= Some(sequence) {
-        return Err(rows::malformed(KEYS, &format!("{sequence:?} is not after {newest:?}")));
+        return Err(rows::malformed(KEYS, &format!("{sequence:?} is not newer than {newest:?}")));
     }
     Ok(())
 }

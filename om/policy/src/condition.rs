@@ -148,8 +148,8 @@ pub(super) fn parse(
         for (key_text, values) in keys {
             let key = Key::parse(key_text).filter(|key| kind.knows(key));
             let key = key.ok_or_else(|| MalformedPolicy::ConditionKey(key_text.clone()))?;
-            // Reject a key that appears twice with different capitalization. A reader would
-            // probably notice only one of the two conditions.
+            // Reject a key that appears twice with different capitalization. Someone reviewing the
+            // policy would probably notice only one of the two conditions.
             let is_repeated =
                 conditions.iter().skip(from).any(|known: &Condition| known.key == key);
             if is_repeated {
@@ -379,7 +379,8 @@ impl Condition {
             ConditionValues::Equal(values) | ConditionValues::EqualIgnoreCase(values) => {
                 values.iter().all(|value| value.fixed().is_some())
             }
-            // `AROA…:*` is fixed, too: it matches all sessions of one role.
+            // `AROA…:*` also counts as a fixed set of callers, because it matches only one role's
+            // sessions.
             ConditionValues::Like(patterns) if *name == KeyName::UserId => {
                 patterns.iter().all(Pattern::is_sessions_of_one_role)
             }

@@ -30,7 +30,7 @@ pub fn parse(text: &str) -> Option<i64> {
         return None;
     }
     let midnight = days_since_1970(year, month, day) * DAY;
-    // Only a complete date can have a time.
+    // A time of day is valid only after a full date.
     let time = match clock {
         None => 0,
         Some(_) if date.len() != 10 => return None,

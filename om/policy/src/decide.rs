@@ -19,7 +19,7 @@ use std::fmt;
 use super::principal::{Caller, PrincipalMatch};
 use super::{Policy, PolicyOutcome, Request};
 
-/// The role that a policy plays in a decision.
+/// Policy category within the evaluation logic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Layer {
     Resource,
@@ -84,7 +84,7 @@ pub struct Policies<'p> {
     pub granted_by_acl: Option<PrincipalMatch>,
 }
 
-/// Position of the deciding statement.
+/// Location of the policy statement that allowed or denied the request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StatementPosition<'p> {
     pub layer: Layer,
@@ -114,7 +114,8 @@ pub enum Reason<'p> {
     Granted,
     /// The resource belongs to the caller's account, and the caller is its root user.
     Owner,
-    /// Implicit deny: this layer had to allow the request, but none of its policies does.
+    /// Implicit deny: the request needs an `Allow` from this layer, and none of its policies
+    /// provides one.
     NotAllowed(Layer),
     /// Policy evaluation exceeded the request's work budget.
     TooExpensive,
@@ -270,8 +271,8 @@ pub fn decide<'p>(request: &Request<'_>, policies: &Policies<'p>) -> Decision<'p
         }
     };
     match (by_resource, own) {
-        // Anonymous callers and services have no policies of their own, so the resource's
-        // permission is sufficient.
+        // Anonymous callers and services have no policies of their own, so a resource-based grant
+        // is sufficient.
         (Some((reason, _)), _) if request.caller.account().is_none() => Decision::yes(reason),
         (Some((reason, matched)), _)
             if is_own_account && suffices(request.caller, matched, narrow) =>

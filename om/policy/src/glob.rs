@@ -85,7 +85,7 @@ impl Glob {
         // Match the tail first, so that the middle parts cannot consume its characters.
         let Some(mut text) = rest.tail.strip_suffix(text) else { return false };
         let cost_per_byte = rest.middle.iter().map(Sought::cost_per_byte).max().unwrap_or(0);
-        // Each part that is found consumes at least one byte of the text.
+        // Each matched segment of the pattern consumes at least one byte of the text.
         let searches = rest.middle.len().min(text.len() + 1);
         if !spend(text.len().saturating_mul(cost_per_byte).saturating_add(searches * SEARCH)) {
             return false;
@@ -109,7 +109,7 @@ impl Glob {
                 },
                 Item::Any(count) => skip(left, *count),
             };
-            // The prefix ends within the pattern.
+            // The prefix ran out before the pattern did, so a longer string could still match.
             let Some(rest) = rest else { return true };
             left = rest;
         }
@@ -219,7 +219,7 @@ impl Sought {
         }
     }
 
-    /// Returns the text after the first match.
+    /// Returns the remainder of `text` after the first match.
     fn find<'t>(&self, text: &'t str) -> Option<&'t str> {
         match self {
             // `split_once` would read all of `sought` even if it is longer than the text.
@@ -231,16 +231,15 @@ impl Sought {
     }
 }
 
-/// A part that contains both literal characters and question marks, prepared for the bitap
-/// algorithm. Each position in the part has one bit. The bit is set if the part up to that position
-/// matches the end of the text read so far. Each character updates 64 positions in one step.
+/// A pattern segment that mixes literals and `?` wildcards, compiled for the bitap algorithm. Bit
+/// `i` is set if the segment up to position `i` matches a suffix of the text read so far. Each
+/// input character updates 64 positions per operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Mixed {
     length: usize,
     /// Positions of `?`.
     any: Vec<u64>,
-    /// For each character in the part, the positions that it matches, including the positions of
-    /// `?`.
+    /// Maps each character to the pattern positions it matches, including `?` positions.
     places: BTreeMap<char, Vec<u64>>,
 }
 

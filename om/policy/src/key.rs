@@ -151,7 +151,7 @@ keys! {
 pub enum Key {
     Plain(KeyName),
     Tag(KeyName, String),
-    /// Key that belongs to another service or to an identity provider, in lower case.
+    /// Lowercase condition key defined by another service or an identity provider.
     Foreign(String),
 }
 

@@ -127,8 +127,8 @@ fn statement(
         Some(_) if !kind.names_principals() => {
             return Err(MalformedPolicy::Unknown("Principal".to_owned()));
         }
-        // Such a statement would allow access to everybody except these principals, which is rarely
-        // intended.
+        // `Allow` with `NotPrincipal` grants access to everyone except the listed principals, which
+        // is rarely intended.
         Some((_, true)) if effect == Effect::Allow => {
             return Err(MalformedPolicy::AllowedNotPrincipal);
         }

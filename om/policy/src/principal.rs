@@ -1,4 +1,4 @@
-//! Callers, and the principals that statements name.
+//! Callers, and how they match a statement's `Principal` element.
 //!
 //! A statement that names an account matches all callers from that account. An `Allow` in such a
 //! statement is sufficient for the account's root user. Other users and roles also need a policy of
@@ -12,7 +12,7 @@ use std::fmt;
 use super::MalformedPolicy;
 use super::json::Json;
 
-/// The requester, in the terms that policies use.
+/// The requester, represented as a policy principal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Caller {
     Anonymous,
@@ -86,7 +86,7 @@ pub enum PrincipalMatch {
     Account,
     /// The statement applies to everybody.
     Everyone,
-    /// The statement names the role of the caller's session.
+    /// The statement names the role that the caller assumed.
     Role,
     /// The statement names the caller itself.
     Exact,

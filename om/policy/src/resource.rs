@@ -55,7 +55,7 @@ impl<'a> Locality<'a> {
     }
 }
 
-/// The buckets that an ARN without a volume matches.
+/// Determines which buckets an ARN matches when it omits the volume.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Unqualified {
     /// Only buckets in the caller's own volume.
@@ -111,8 +111,8 @@ impl<'a> Resource<'a> {
     /// Returns a resource that represents a directory and everything in it, for a request that
     /// changes the whole directory at once.
     ///
-    /// Such a request needs a statement that allows the action on every key in the directory. A
-    /// `Deny` that could match even one of these keys is enough to refuse the request.
+    /// A request for a whole directory needs a statement that allows the action on every key in the
+    /// directory. A `Deny` that could match even one of these keys is enough to refuse the request.
     pub fn directory(bucket: &BucketName, at: Locality<'a>, path: &ObjectKey) -> Self {
         Self { is_directory: true, ..Self::object(bucket, at, path) }
     }

@@ -14,7 +14,7 @@ use super::context::{Context, KeyLookup};
 use super::glob::{Glob, Token, tokens};
 use super::key::{Key, KeyName};
 
-/// Special characters that a string may contain.
+/// Parser options that select which special characters are recognized.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Reading {
     pub(super) has_variables: bool,
@@ -164,7 +164,7 @@ impl Template {
     }
 }
 
-/// A string with wildcards. If it has no variables, it is compiled when the policy is parsed.
+/// A wildcard pattern, compiled at parse time unless it contains policy variables.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Pattern {
     Fixed(Glob),
@@ -241,8 +241,8 @@ impl Pattern {
         let resolved;
         let glob = match self {
             Self::Fixed(glob) => glob,
-            // The pattern depends on the tags of an object. The objects with this prefix can have
-            // any tags, so assume that the pattern matches some of them, but not all.
+            // The pattern depends on object tags. Objects under this prefix can have any tags, so
+            // assume that it matches some of them but not all.
             Self::Open(pieces) if pieces.iter().any(Piece::is_existing_tag) => {
                 return if extent == Extent::Any { Verdict::Matches } else { Verdict::Differs };
             }
@@ -272,7 +272,8 @@ impl Pattern {
         }
     }
 
-    /// Returns whether the pattern has the form `AROA…:*`, which matches all sessions of one role.
+    /// Returns whether the pattern has the form `AROA…:*`, which matches any session of a given
+    /// role.
     pub(super) fn is_sessions_of_one_role(&self) -> bool {
         match self {
             Self::Fixed(glob) => {

@@ -61,7 +61,7 @@ pub(crate) struct Report {
     uploads_aborted: u32,
     /// Versions whose storage class changed without any bytes being copied.
     moved: u32,
-    /// Versions queued for a gateway, which must copy their data.
+    /// Number of versions queued for a gateway to copy.
     to_be_copied: u32,
 }
 

@@ -1,8 +1,8 @@
-//! Background services. Each pass finds its work in the tables, does a bounded amount of it, and
-//! leaves the rest to the next pass.
+//! Background services. Each pass scans the tables for pending work, processes a bounded amount,
+//! and leaves the rest for the next pass.
 //!
-//! Only the leader runs passes, and it reads its own tables. Proposed commands revalidate the rows
-//! at apply time, so a stale leader can do no harm.
+//! Only the leader runs passes, using local reads without a quorum check. Proposed commands
+//! revalidate the rows at apply time, so a stale leader can do no harm.
 
 mod credentials;
 mod directory_purge;

@@ -30,14 +30,14 @@ use crate::notifications::{Backoffs, DeliveryError, DeliveryQueue, Destination, 
 
 /// Maximum number of events delivered per pass and removed per log entry.
 const BATCH: usize = 100;
-/// Number of events to read while some keys are backing off. It is large, so that the batch also
-/// contains events for other keys.
+/// Batch size while some keys are in backoff. It is large enough to reach past their events to
+/// those of other keys.
 const BATCH_DURING_BACKOFF: usize = 2_000;
-/// Maximum duration of a pass. It limits how many deliveries are repeated after a crash.
+/// Maximum duration of a pass, which bounds the number of duplicate deliveries after a crash.
 const SETTLE_EVERY: Duration = Duration::from_secs(1);
 /// Maximum number of concurrent deliveries.
 const MAX_IN_FLIGHT: usize = 8;
-/// Number of failures after which a pass with no successful delivery gives up. The remaining events
+/// A pass gives up after this many failures without a single success, because the remaining events
 /// would probably fail too.
 const MAX_FAILED: usize = MAX_IN_FLIGHT;
 /// Number of refusals after which an event is dead-lettered.

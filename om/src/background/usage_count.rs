@@ -1,5 +1,5 @@
-//! Starts usage accounting in a new cluster, and counts the contents of buckets that an earlier
-//! release created.
+//! Initializes usage accounting in a new cluster, and backfills usage for buckets created by
+//! earlier releases.
 
 use std::time::Duration;
 

@@ -120,8 +120,8 @@ impl BlockPool {
     }
 
     /// Takes blocks from the pool, and refills it if needed. `exclude` lists pipelines on which a
-    /// write has failed. The pool drops their leases for all writers, because the SCM can lease
-    /// blocks on healthy pipelines instead.
+    /// write has failed. Leases on those pipelines are dropped for all writers, because the SCM can
+    /// lease blocks on healthy pipelines instead.
     pub(crate) async fn take(
         &self,
         replication: Replication,

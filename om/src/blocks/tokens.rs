@@ -37,7 +37,7 @@ impl fmt::Debug for Tokens {
     }
 }
 
-/// Key and time for signing all tokens of one reply.
+/// Signing key and timestamp shared by all tokens in a reply.
 #[derive(Debug)]
 pub(crate) struct Sealer {
     key: TokenKey,

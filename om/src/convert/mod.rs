@@ -1,6 +1,6 @@
 //! Conversions between requests and replies (`om-api`) and commands and rows (`om-core`).
 //!
-//! Both sides share the types in `om-types`, which need no conversion.
+//! Types from `om-types` are shared by the API and the core, so they need no conversion.
 
 mod encryption;
 mod rejections;

@@ -55,8 +55,8 @@ impl Backoffs {
         self.0.get(subject).is_some_and(|backoff| now < backoff.until)
     }
 
-    /// Drops the backoff of events that are no longer in the queue, for example because they were
-    /// dead-lettered when too many events were waiting.
+    /// Drops backoff state for events that have left the queue, for example because the backlog
+    /// overflowed and they were dead-lettered.
     pub(crate) fn retain(&mut self, events: &[(Sequence, EventRow)]) {
         self.0.retain(|_, backoff| {
             events.binary_search_by_key(&backoff.sequence, |(sequence, _)| *sequence).is_ok()

@@ -43,8 +43,8 @@ pub enum BadDestination {
 }
 
 impl Destination {
-    /// Creates a destination. The certificate of an HTTPS server must be signed by a CA that the
-    /// machine trusts, or by one in the `authorities` file.
+    /// Creates a destination. The certificate of an HTTPS server must be signed by a CA in the
+    /// system trust store or in the `authorities` file.
     pub fn new(
         url: &str,
         token: Option<String>,

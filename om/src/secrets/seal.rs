@@ -61,7 +61,8 @@ impl SecretSeal {
         Ok(Zeroizing::new(text.to_owned()))
     }
 
-    /// Encrypts a known string. Decrypting it later shows whether the key is still the same.
+    /// Creates a key check value by encrypting a known string. Decrypting it later verifies that
+    /// the key has not changed.
     pub(crate) fn new_check(&self) -> Result<Vec<u8>, SealError> {
         self.seal_bytes(CHECK_NAME, 0, CHECK)
     }

@@ -20,8 +20,8 @@ pub(crate) struct Scope {
 const MAX_CHARS: usize = 64;
 
 impl Scope {
-    /// Parses a scope. Returns `None` if no real client would use this scope, so that no key is
-    /// derived and cached for it.
+    /// Parses a credential scope. Returns `None` for implausible scopes, to avoid deriving and
+    /// caching keys for them.
     pub(crate) fn parse(date: String, region: String, service: String) -> Option<Self> {
         let is_date = date.len() == 8 && date.bytes().all(|byte| byte.is_ascii_digit());
         let is_short = region.len() <= MAX_CHARS && service.len() <= MAX_CHARS;

@@ -46,11 +46,12 @@ impl OmService {
             .await
     }
 
-    /// Refuses a target in another account if the log delivery service may not write to it.
+    /// Rejects a cross-account target bucket that the log delivery service is not allowed to write
+    /// to.
     ///
-    /// A target in the same account is not checked: as in AWS, its owner may enable logging before
-    /// adding the policy that lets the log delivery service write. The permission is checked again
-    /// at each delivery. If the target does not exist, the command reports that.
+    /// Skips the check if the target bucket is in the same account: as in AWS, the owner may enable
+    /// logging before granting write access to the log delivery service. Every delivery is still
+    /// authorized. A missing target bucket is reported by the command.
     pub(super) fn check_log_target(
         &self,
         tables: &dyn ReadTables,

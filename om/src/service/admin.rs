@@ -127,7 +127,7 @@ impl OmService {
         let record = om_core::RecordTime { recorded: self.clock.to_record() };
         let recorded = self.log.propose(None, record, cx.deadline).await;
         recorded.map_err(|error| error.map_rejection(|never| match never {}))?;
-        tracing::info!("an administrator confirmed the clock");
+        tracing::info!("an administrator accepted the leader's current time as correct");
         Ok(())
     }
 

@@ -130,8 +130,8 @@ impl BucketAccess<'_> {
         denied(why)
     }
 
-    /// Fails early, before the client uploads any data, if the limit forbids replacing the key's
-    /// current object. The command repeats this check.
+    /// Fails early, before the client uploads any data, if the `ReplaceLimit` forbids replacing the
+    /// key's current object. The command repeats this check.
     fn check_limit<R: Refusal>(
         &self,
         tables: &dyn ReadTables,
@@ -165,7 +165,7 @@ impl BucketAccess<'_> {
     }
 
     /// Authorizes a write to the key. If the write is conditional, also checks whether the
-    /// requester may use the condition.
+    /// requester is authorized to evaluate the precondition.
     pub(super) fn allow_write_if<R: Refusal>(
         &self,
         tables: &dyn ReadTables,
@@ -200,8 +200,8 @@ impl BucketAccess<'_> {
         self.authz().new_object_access(tables).map_err(unauthorized)
     }
 
-    /// Returns the object that a read started with, so that the read can continue even if the key
-    /// has a newer version by now. The inner error means that the object no longer exists.
+    /// Returns the object version pinned by an in-progress read, even if it has since been
+    /// superseded. The inner error means that the version no longer exists.
     ///
     /// In an unversioned bucket, overwriting an object deletes its row, so the OM can no longer
     /// locate its blocks. Readers that already know the locations can continue, because the blocks
@@ -223,8 +223,8 @@ impl BucketAccess<'_> {
         }
     }
 
-    /// Returns the object to which the request refers, if the requester may perform `action` on it.
-    /// The inner error means that the object does not exist, and that the response may reveal this.
+    /// Authorizes `action` on the requested object and returns the object. The inner error means
+    /// that the object does not exist and the requester is allowed to know that.
     pub(super) fn object<R: Refusal>(
         &self,
         tables: &dyn ReadTables,
@@ -306,8 +306,8 @@ pub(super) fn may_probe(
 }
 
 impl OmService {
-    /// Opens the bucket without authorizing any action. The caller must check what the request may
-    /// do there.
+    /// Opens the bucket without authorizing any action. The caller is responsible for
+    /// authorization.
     pub(super) fn open<'r, R: BucketRefusal>(
         &self,
         tables: &dyn ReadTables,
@@ -374,7 +374,7 @@ impl OmService {
         };
         if !entry.authz().is_expected() {
             entry.note_refusal(
-                "the bucket belongs to a different account than the request expects".to_owned(),
+                "the bucket owner does not match the expected owner in the request".to_owned(),
             );
             return Err(denied(Denied::AccessDenied));
         }

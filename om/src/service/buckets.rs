@@ -77,7 +77,7 @@ fn beginning(request: &api::CreateBucket, acl: Option<&AclRequest>) -> Vec<Actio
         (request.ownership.is_some(), Action::PutBucketOwnershipControls),
         (request.tags.is_some(), Action::PutBucketTagging),
         (request.object_lock, Action::PutBucketObjectLockConfiguration),
-        // Object Lock protects versions, so it also enables versioning.
+        // Enabling Object Lock implicitly enables versioning, so that permission is required too.
         (request.object_lock, Action::PutBucketVersioning),
     ];
     wanted.into_iter().filter_map(|(is_asked, action)| is_asked.then_some(action)).collect()

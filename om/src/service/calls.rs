@@ -63,8 +63,8 @@ pub(super) fn proposal_id(cx: &CallContext, kind: Kind) -> Option<RequestId> {
     proposal_id_for_attempt(cx, kind, 0)
 }
 
-/// Returns the id for one attempt of a proposal that may be authorized and proposed several times.
-/// Each attempt gets its own reply.
+/// Returns a per-attempt proposal id, so that a reauthorized retry is not deduplicated against an
+/// earlier attempt.
 pub(super) fn proposal_id_for_attempt(
     cx: &CallContext,
     kind: Kind,
@@ -76,7 +76,7 @@ pub(super) fn proposal_id_for_attempt(
     Some(RequestId::from_u128(cx.request_id.to_u128() ^ SPREAD.wrapping_mul(which)))
 }
 
-/// Maximum number of attempts. Only a client that causes conflicts on purpose needs more.
+/// Maximum number of attempts. Only deliberately induced conflicts should hit this limit.
 const MAX_ATTEMPTS: u8 = 16;
 
 /// Authorizes a command against the current state and proposes it. Retries if the state has changed
@@ -197,8 +197,8 @@ impl OmService {
             .await
     }
 
-    /// Authorizes an action that does not affect an existing bucket. Returns the identity of the
-    /// requester.
+    /// Authorizes an action that does not target an existing bucket. Returns the requester's
+    /// identity.
     pub(super) fn administer<R: Refusal>(
         &self,
         tables: &dyn ReadTables,
@@ -239,8 +239,8 @@ impl OmService {
         Ok(identity)
     }
 
-    /// Records why a request was refused, so that administrators can look it up. Use this only for
-    /// requests that do not affect a bucket.
+    /// Records why a request was refused, so that administrators can look it up. Only for requests
+    /// that do not target a bucket.
     pub(super) fn refused(
         &self,
         by: &api::Requester,

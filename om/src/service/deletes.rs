@@ -36,8 +36,8 @@ impl OmService {
                 )? {
                     Ok(limit) => limit,
                     Err(why) => {
-                        // Repeat the check with a function that also records an explanation for
-                        // administrators. It fails for the same reason.
+                        // Rerun the failed check, this time recording the denial reason for
+                        // administrators.
                         entry.allow_replacing(tables, action(&deletion), &deletion.key)?;
                         return Err(denied(why));
                     }
@@ -74,9 +74,9 @@ impl OmService {
 
     /// Authorizes each key separately, then deletes the permitted keys in a single log entry.
     ///
-    /// An empty list deletes nothing. The gateway sends an empty list before it reads the client's
-    /// list, to find out whether the bucket exists and whether an anonymous client may delete
-    /// anything at all.
+    /// An empty list acts as a probe and deletes nothing. The gateway sends one before reading the
+    /// request body, to check that the bucket exists and whether an anonymous client has any delete
+    /// permission.
     pub(super) async fn delete_keys(
         &self,
         cx: CallContext,

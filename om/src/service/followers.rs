@@ -1,4 +1,4 @@
-//! Serves followers, which maintain a copy of the namespace.
+//! Serves namespace followers: clients that maintain their own copy of the namespace.
 
 use om_api as api;
 use rpc::{CallContext, CallError};
@@ -17,8 +17,8 @@ impl OmService {
         cx: CallContext,
         request: api::ListChanges,
     ) -> Result<api::ChangePage, CallError<Rejected>> {
-        // This check is also a linearizable read. After it, the feed contains everything that was
-        // acknowledged before the call.
+        // The admin check doubles as a read barrier: once it returns, the feed contains every
+        // change acknowledged before this call.
         self.require_admin(&cx, &request.by).await?;
         let limit = usize::try_from(request.limit).unwrap_or(usize::MAX).max(1);
         let page = self.log.machine().core().feed.page(LogIndex(request.after), limit);

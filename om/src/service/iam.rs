@@ -173,7 +173,7 @@ impl OmService {
         let properties = RequestProperties { tags: &tags, ..properties };
         let mut more = conditions(query);
         if let Some((_, known)) = more.iter_mut().find(|(key, _)| key == "iam:PolicyARN") {
-            // Use the ARN as it is stored, because its case may differ in the request.
+            // Prefer the stored ARN, because the request may capitalize it differently.
             for arn in known {
                 *arn = iam::Subject::Arn(arn.clone()).arn(tables, &account)?;
             }
@@ -192,8 +192,8 @@ impl OmService {
         Ok(Allowed { account, call })
     }
 
-    /// Returns the other account that the call affects, or `None` if it affects the requester's own
-    /// account. The `bool` is `true` if the call affects the account itself, not one of its users.
+    /// Returns the call's target account, or `None` for the requester's own. The `bool` is `true`
+    /// if the target is the account itself rather than one of its users.
     ///
     /// Administrators specify the account in `AccountId`. To select the account itself, they also
     /// pass its id as `UserName`. If the configuration allows it, the id in `UserName` is enough,

@@ -41,7 +41,7 @@ struct Known {
     /// Stored row of the configured access key.
     key_row: Option<AccessKeyRow>,
     is_revoked: bool,
-    /// Whether the configured access key is the user's only key that came from the configuration.
+    /// Whether the user has no other configuration-managed access key besides this one.
     is_only_configured: bool,
 }
 
@@ -127,7 +127,7 @@ impl OmService {
         Ok(api::SigningKey { key, secret_version, user: owner.user, token, volume: owner.volume })
     }
 
-    /// Returns the secret of an access key, and its owner.
+    /// Returns an access key's secret and the user who owns the key.
     async fn key_and_user<R>(
         &self,
         cx: &CallContext,
@@ -190,8 +190,8 @@ impl OmService {
         Ok(key)
     }
 
-    /// Derives a dummy key, which takes as long as the first use of a real access key, so that the
-    /// response time does not reveal which keys exist.
+    /// Derives a dummy key to match the cost of a real access key's first use, so that response
+    /// timing does not reveal which keys exist.
     fn derive_dummy_key(&self) {
         let scope =
             Scope { date: "20000101".into(), region: "us-east-1".into(), service: "s3".into() };
@@ -410,8 +410,8 @@ impl OmService {
         Ok(SealedAccessKey { access_key, sealed, secret_version })
     }
 
-    /// Records a check value for the secrets' encryption key, before the first secret is encrypted.
-    /// Later calls use it to check that this member has the same key.
+    /// Persists a key check value before the first secret is encrypted. Later calls use that value
+    /// to verify that this member has the same encryption key.
     pub(super) async fn ensure_seal_check<R>(&self, cx: &CallContext) -> Result<(), CallError<R>> {
         // Once the check value is in the log, it never changes.
         if self.has_seal_check.load(Ordering::Acquire) {

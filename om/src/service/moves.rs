@@ -1,5 +1,5 @@
-//! Moves objects to blocks with a different replication type. Gateways copy the bytes, because only
-//! they can reach the datanodes.
+//! Rewrites objects with a different replication type. Gateways copy the data, because the OM
+//! cannot reach datanodes directly.
 
 use om_api as api;
 use om_core::namespace::{self, PlacedPiece, Span, pieces_under};
@@ -62,8 +62,8 @@ impl OmService {
             if pieces.is_empty() {
                 continue;
             }
-            // Locate the pieces before opening a session. If this fails, no session is left open,
-            // and the next scan finds the object again.
+            // Locate the pieces first, so that a failure does not leak an open session. The next
+            // scan will pick up the object again.
             let pieces = self.locate(pieces, CALLER, false, &cx).await?;
             let storage = Storage {
                 class: what.planned.class.clone(),

@@ -70,7 +70,7 @@ enum AclRequest {
     Set,
 }
 
-/// An ACL that the requester may read or set, in its current state.
+/// Current state of an ACL that the requester is authorized to read or set.
 struct AuthorizedAcl {
     on: NativeTarget,
     acl: NativeAcl,
@@ -271,7 +271,7 @@ fn entries(
         let entry = NativeEntry { grantee, rights: parsed.rights, scope: parsed.scope };
         if entry.scope == NativeScope::Default && matches!(found.on, NativeTarget::Key { .. }) {
             return Err(invalid(format!(
-                "Acl: {text:?}: a key has no children that could inherit it"
+                "Acl: {text:?}: inheritable entries are not allowed on keys"
             )));
         }
         if asked != AclRequest::Remove && entry.is_public() && !found.takes_public {

@@ -26,7 +26,7 @@ impl OmService {
     ) -> Result<Vec<api::ServiceInfo>, CallError<Never>> {
         match self.directory.get() {
             Some(directory) => Ok(directory.services()),
-            None => Err(CallError::unavailable("the list of processes is not ready yet")),
+            None => Err(CallError::unavailable("the process list is not available yet")),
         }
     }
 }

@@ -52,7 +52,7 @@ pub(super) struct Session {
 pub(super) struct Delegated {
     pub(super) renewer: Option<Principal>,
     pub(super) real_user: Option<UserId>,
-    /// Maximum lifetime, however often the token is renewed.
+    /// Maximum total lifetime of the token, including renewals.
     pub(super) lifetime: Millis,
 }
 
@@ -372,8 +372,8 @@ pub(super) fn signing_key_of(by: &api::Requester) -> Option<(AccessKeyId, u64)> 
     }
 }
 
-/// Refuses requests with an MFA device, because MFA is not supported. Ignoring the code would let
-/// the client believe that it was checked.
+/// Rejects requests that include MFA parameters. MFA is not supported, and silently ignoring the
+/// code would suggest that it had been verified.
 fn refuse_device(query: Query<'_>) -> Result<(), ReadError<Rejected>> {
     let names_device =
         ["SerialNumber", "TokenCode"].iter().any(|name| query.unless_empty(name) != Ok(None));

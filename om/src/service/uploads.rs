@@ -41,8 +41,8 @@ enum UploadLookup {
 }
 
 impl OmService {
-    /// Opens an upload for one action. The user who started the upload may view and abort it
-    /// without further permissions.
+    /// Looks up an upload and authorizes one action on it. The upload's initiator may view and
+    /// abort it without further permissions.
     fn enter_upload<'r, R: BucketRefusal>(
         &self,
         tables: &dyn ReadTables,
@@ -171,8 +171,8 @@ impl OmService {
         let at = self
             .log
             .read(cx.deadline, |tables| {
-                // If the bucket has been deleted, or another bucket now has its name, the session
-                // is closed below.
+                // If the bucket has been deleted (and possibly recreated), the session is closed
+                // below.
                 let entry = match self.open::<Rejected>(tables, &request.by, &request.bucket) {
                     Ok(entry) if entry.bucket.id == session.bucket => entry,
                     Ok(_) | Err(ReadError::Rejected(Rejected::Bucket(NoSuchBucket))) => {
@@ -288,8 +288,8 @@ impl OmService {
                         return Err(ReadError::Rejected(api::UploadRejected::NoSuchUpload));
                     }
                 };
-                // Clients need a list of all parts to complete an upload, so a single page can
-                // contain all of them.
+                // Allow every part on a single page, because clients need the full list to complete
+                // an upload.
                 let limit = usize::try_from(request.limit).unwrap_or(usize::MAX).min(MAX_PARTS);
                 let page = listing::list_parts(tables, &at, request.after, limit)?;
                 let parts = page.parts.into_iter().map(|(number, row)| api::PartSummary {

@@ -130,7 +130,8 @@ impl OmService {
                 let mut entry = self.open::<Rejected>(tables, &request.by, &request.bucket)?;
                 describe(&request.change, &mut entry);
                 let row = if action == Action::PutObject {
-                    // A requester who can replace the object can also change its modification time.
+                    // Permission to overwrite the object also covers changing its modification
+                    // time.
                     entry.allow_replacing::<Rejected>(tables, action, &request.key)?;
                     namespace::version(tables, entry.bucket.id, &request.key, request.version)?
                 } else {

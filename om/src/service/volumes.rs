@@ -30,9 +30,9 @@ const MAX_VOLUMES: usize = 1_000;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Access {
     None,
-    /// See the volume and the requester's own buckets.
+    /// Can see the volume, but only the requester's own buckets in it.
     Member,
-    /// See all buckets and set their quotas.
+    /// Can see all buckets in the volume and set their quotas.
     Owner,
 }
 
@@ -89,8 +89,8 @@ impl OmService {
         Ok(Viewer { identity, is_admin })
     }
 
-    /// Returns the row of a volume and the requester's rights in it. The row is `None` for `s3v`,
-    /// which has none.
+    /// Returns a volume's row (`None` for the built-in `s3v`) and the requester's rights on the
+    /// volume.
     fn enter_volume(
         &self,
         tables: &dyn ReadTables,

@@ -50,7 +50,7 @@ enum WriteStorage {
     LikeExisting(Base),
 }
 
-/// An existing object whose storage class and encryption are also used for the new bytes.
+/// Append target, whose storage class and encryption the appended bytes inherit.
 struct Base {
     object: ObjectId,
     storage: Option<Storage>,

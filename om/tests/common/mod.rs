@@ -352,8 +352,7 @@ pub(crate) fn list(by: &Requester, in_bucket: &str) -> ListKeys {
     }
 }
 
-/// Copies a member's data directory while the member is running. The copy is in the same state as
-/// after a crash.
+/// Takes a crash-consistent copy of a running member's data directory.
 pub(crate) fn copy_dir(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).expect("a directory");
     for entry in std::fs::read_dir(from).expect("readable") {

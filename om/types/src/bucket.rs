@@ -58,14 +58,14 @@ impl ConfigChange {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub enum InvalidLogTarget {
-    /// The target is the logged bucket itself. Each delivered log would create new log records.
+    /// The bucket would log to itself, so each delivery would generate more log records.
     #[n(0)]
     Itself,
     /// The target has access logging enabled, too. The two buckets could keep generating log
     /// records for each other.
     #[n(1)]
     HasLog,
-    /// The target encrypts with SSE-KMS by default, and log delivery may not use KMS keys.
+    /// The target bucket defaults to SSE-KMS, which log delivery cannot use.
     #[n(2)]
     IsEncrypted,
     #[n(3)]

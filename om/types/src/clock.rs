@@ -1,4 +1,4 @@
-//! Clock jumps.
+//! Types for reporting wall-clock jumps.
 
 use minicbor::{Decode, Encode};
 use types::Millis;
@@ -11,7 +11,7 @@ pub struct ClockJump {
     /// How far the wall clock is ahead of the expected time; negative if it is behind.
     #[n(0)]
     pub ahead_ms: i64,
-    /// Time until the jump is accepted, if the clock runs steadily from now on.
+    /// Time remaining until the jump is accepted, assuming no further jumps.
     #[n(1)]
     pub trusted_in: Millis,
 }

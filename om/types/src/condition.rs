@@ -32,8 +32,7 @@ pub enum ConditionFailed {
 }
 
 impl WriteCondition {
-    /// Returns whether the outcome reveals properties of the object, and not just whether it
-    /// exists.
+    /// Returns whether evaluating the condition reveals more about the object than its existence.
     pub fn probes(&self) -> bool {
         matches!(self, Self::IfMatch(_) | Self::IfNoneMatch(_))
     }

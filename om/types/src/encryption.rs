@@ -1,4 +1,4 @@
-//! Ids and check values that identify encryption keys. They never contain the keys themselves.
+//! Ids and check values for encryption keys. These types never hold key material.
 
 use std::fmt;
 
@@ -50,7 +50,7 @@ pub struct KmsEncryption {
 /// Check value that shows whether a client sent the same SSE-C key as before. It reveals nothing
 /// else about the key.
 ///
-/// Only the gateway sees the key. It computes this value from the key and a salt.
+/// The gateway derives this value from the SSE-C key and a salt. No other component sees the key.
 #[derive(Clone, Copy, PartialEq, Eq, Encode, Decode)]
 #[cbor(transparent)]
 pub struct KeyCheck(#[cbor(with = "minicbor::bytes")] pub [u8; 32]);

@@ -1,7 +1,7 @@
-//! Values that the OM stores and that its callers send: conditions, object attributes, identities
-//! and so on.
+//! Value types shared by the OM and its clients: preconditions, object attributes, identities and
+//! so on.
 //!
-//! Each value has a single type, which requests, replies, log commands and rows share
+//! Requests, replies, log commands and rows all use the same types
 //! (`docs/adr/0010-values-of-the-om-have-one-type.md`). All functions here are pure. Field numbers
 //! are part of the log and table formats: a number is never reused, and a field that is added later
 //! is an `Option` or has a default.

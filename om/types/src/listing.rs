@@ -9,7 +9,7 @@ pub enum ListStart {
     #[n(0)]
     Beginning,
     /// The page starts after this string, which need not be a key. It is the marker of ListObjects
-    /// or the `start-after` of ListObjectsV2. If the string begins with a common prefix, the page
+    /// or the `start-after` of ListObjectsV2. If the string falls under a common prefix, the page
     /// starts after all keys with that prefix.
     #[n(1)]
     After(#[n(0)] String),
@@ -24,7 +24,7 @@ pub enum ListStart {
 pub enum VersionStart {
     #[n(0)]
     Beginning,
-    /// The page starts after all versions of this key, which need not exist. If the key begins with
+    /// The page starts after all versions of this key, which need not exist. If the key falls under
     /// a common prefix, the page starts after all keys with that prefix.
     #[n(1)]
     AfterKey(#[n(0)] String),

@@ -1,4 +1,4 @@
-//! The namespace as the change feed reports it: volumes, buckets and keys, and changes to them.
+//! Change feed types: volumes, buckets, keys and changes to them.
 
 use minicbor::{Decode, Encode};
 use types::{BucketId, BucketName, ETag, ObjectId, Timestamp, VersionId, VolumeName};

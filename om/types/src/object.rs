@@ -1,4 +1,4 @@
-//! Object attributes, and the values that requests use to refer to objects and parts.
+//! Object attributes, and request types that reference objects and parts.
 
 use minicbor::{Decode, Encode};
 use types::{
@@ -8,7 +8,7 @@ use types::{
 
 use crate::WriteCondition;
 
-/// Headers that S3 stores with an object and returns with it.
+/// System headers stored with an object and returned when it is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[cbor(index_only)]
 pub enum SystemHeader {
@@ -117,8 +117,8 @@ pub struct CompletedPart {
     pub number: PartNumber,
     #[n(1)]
     pub etag: ETag,
-    /// Id of the part data that the gateway used to compute the checksums. If the part has been
-    /// uploaded again since, the ids differ and the completion is rejected.
+    /// Object id of the part as seen by the gateway when it computed the checksums. If the part has
+    /// since been re-uploaded, the ids differ and the completion is rejected.
     #[n(2)]
     pub object: ObjectId,
 }
@@ -178,7 +178,7 @@ impl KeyDeletion {
             || self.if_size.is_some()
     }
 
-    /// Returns whether the outcome reveals properties of the object, see
+    /// Returns whether the conditions can leak the object's properties. See
     /// [`WriteCondition::probes`].
     pub fn probes(&self) -> bool {
         self.condition.probes() || self.if_modified.is_some() || self.if_size.is_some()

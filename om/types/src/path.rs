@@ -13,7 +13,7 @@ pub enum PathConflict {
     IsDirectory,
     /// An ancestor in the key's path is a file.
     #[n(1)]
-    #[error("a parent directory in the key is a file")]
+    #[error("a parent component of the key is a file, not a directory")]
     BelowFile,
     /// The key ends in a slash, but there is a file with this name.
     #[n(2)]
@@ -27,13 +27,13 @@ pub enum PathConflict {
     #[n(4)]
     #[error("a directory cannot be moved into itself")]
     IntoItself,
-    /// The parent directory of a directory's new name does not exist, or the parent that a commit
-    /// requires has been deleted or renamed.
+    /// The destination's parent is missing in a directory rename, or the parent required by a
+    /// commit has been deleted or renamed.
     #[n(5)]
     #[error("the destination's parent directory does not exist")]
     ParentMissing,
     /// The rename could push a key inside the directory over the length limit.
     #[n(6)]
-    #[error("the rename would make keys in the directory too long")]
+    #[error("the rename would push keys in the directory over the length limit")]
     TooLong,
 }

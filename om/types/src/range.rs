@@ -23,7 +23,7 @@ pub enum ByteRange {
     Span(#[n(0)] u64, #[n(1)] u64),
     #[n(1)]
     From(#[n(0)] u64),
-    /// Number of bytes at the end of the object.
+    /// The last N bytes of the object.
     #[n(2)]
     Suffix(#[n(0)] u64),
 }

@@ -50,7 +50,7 @@ pub enum LeaseRejected {
     SafeMode,
     /// No pipeline with this replication accepts writes.
     #[n(1)]
-    #[error("no pipeline with this replication accepts writes")]
+    #[error("no writable pipeline is available for this replication type")]
     NoPipeline,
     /// Every open pipeline has a datanode whose disks are full.
     #[n(2)]

@@ -96,9 +96,9 @@ pub enum TokenRefused {
     Forged,
     #[error("the token has expired")]
     Expired,
-    #[error("the token is for another block")]
+    #[error("the token was issued for a different block")]
     WrongTarget,
-    #[error("the token is for another kind of access")]
+    #[error("the token does not grant this type of access")]
     WrongAccess,
     #[error("the token covers fewer bytes than requested")]
     TooLong,

@@ -14,10 +14,10 @@ use crate::rows::{DatanodeRow, superseded};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HealthPolicy {
-    /// Time without heartbeats after which a datanode gets no new pipelines, blocks or replicas.
+    /// Heartbeat timeout after which a datanode is no longer assigned new pipelines, blocks or
+    /// replicas.
     pub stale_after: Millis,
-    /// Time without heartbeats after which the replicas of a datanode are re-created on other
-    /// datanodes.
+    /// Heartbeat timeout after which a datanode is declared dead and its data is re-replicated.
     pub dead_after: Millis,
 }
 
@@ -36,7 +36,7 @@ pub enum ReplicaPhase {
     /// Closed unilaterally by the datanode. The replica contains all commits up to its commit
     /// index.
     QuasiClosed,
-    /// The replica may be missing blocks that its datanode cannot identify.
+    /// The replica may be missing blocks, but its datanode cannot tell which.
     Unhealthy,
 }
 
@@ -114,7 +114,7 @@ pub enum Scope {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HeartbeatOutcome {
-    /// The heartbeat is from a different process than the previous heartbeat with this id.
+    /// The previous heartbeat with this datanode id came from a different process.
     OtherProcess,
     Accepted {
         /// Pipelines or replicas changed, so plans may change too.
@@ -237,8 +237,7 @@ impl ClusterView {
                     true => state.unsettled.remove(&container),
                     false => state.unsettled.insert(container),
                 };
-                // A container is in `containers` before it becomes unsettled, and is removed from
-                // both sets together.
+                // Unsettled containers are always a subset of `containers`.
                 assert!(
                     state.unsettled.len() <= state.containers.len(),
                     "{datanode} has more unsettled containers than containers"

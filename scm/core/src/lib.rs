@@ -2,8 +2,8 @@
 //! and deletions), and the plans derived from that state.
 //!
 //! There are two kinds of state, which are never mixed:
-//! - **Rows** are replicated through the Raft log. Only a [`Command`] changes them, and its `apply`
-//!   sees nothing else.
+//! - **Rows** are replicated through the Raft log. Only a [`Command`] changes them, and a command's
+//!   `apply` reads no other state.
 //! - The **[`cluster_view`]** holds what datanodes have reported to this leader since it was
 //!   elected: their health, pipelines and replicas. It is never stored. A new leader asks every
 //!   datanode for a full report.

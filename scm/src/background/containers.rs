@@ -1,4 +1,4 @@
-//! Closes containers as their replicas report that they are full, and drops empty ones.
+//! Closes containers once their replicas report being full, and drops empty containers.
 
 use std::sync::Arc;
 

@@ -85,8 +85,8 @@ impl ScmService {
         };
         update_safe_mode(tables, state, &nodes, self.config().safe_mode())?;
         if state.safe_mode != SafeMode::Off {
-            // A full disk stops its pipelines, which can keep the cluster in safe mode. If the
-            // disks are full, `refused` therefore reports full storage instead of safe mode.
+            // Full disks can keep the cluster in safe mode by stopping pipelines. In that case,
+            // `refused` reports the root cause (storage full) instead.
             return refused(LeaseRejected::SafeMode);
         }
         state.leases += 1;
@@ -95,8 +95,8 @@ impl ScmService {
         if shares.is_empty() {
             return refused(LeaseRejected::NoPipeline);
         }
-        // The planner divides any count without a remainder and omits empty shares, which would
-        // create containers that get no blocks. A bad plan must not reach the log.
+        // The planned shares must sum to the requested count, and none may be empty, since that
+        // would create a container with no blocks. A bad plan must not reach the log.
         assert!(shares.iter().all(|share| share.count > 0), "a lease has an empty share");
         let planned: u32 = shares.iter().map(|share| share.count).sum();
         assert_eq!(planned, lease.count, "the shares must add up to the lease");
@@ -136,8 +136,8 @@ impl ScmService {
         request: DeleteBlocks,
     ) -> Result<(), CallError<Never>> {
         for (n, blocks) in (0u128..).zip(request.blocks.chunks(DELETED_PER_ENTRY)) {
-            // Each log entry of a large request has its own id, which stays the same across
-            // retries.
+            // A large request spans several log entries. Give each a distinct id that is stable
+            // across retries.
             let id = RequestId::from_u128(cx.request_id.to_u128().wrapping_add(n));
             let change = commands::DeleteBlocks { blocks: blocks.to_vec() };
             let taken = self.log().propose(id, change, cx.deadline).await.map_err(refuse)?;
@@ -188,8 +188,8 @@ fn ranges(
     Ok(ranges)
 }
 
-/// Sorts the members in the order in which writers should try them: healthy ones first, and among
-/// them the pipeline's leader, which accepts the commits.
+/// Sorts pipeline members into the order that writers should try: healthy members first, starting
+/// with the pipeline leader, since it handles commits.
 fn leader_first(
     mut members: Vec<DatanodeId>,
     pipeline: PipelineId,

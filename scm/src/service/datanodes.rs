@@ -126,9 +126,8 @@ fn check_claim(
         if row.name != request.name {
             return Err(RegisterRejected::UnknownId);
         }
-        // If the request comes from the registered endpoint, the datanode has restarted. If it
-        // comes from another endpoint while the first process is alive, the new process runs on a
-        // copy of the disks.
+        // A request from the registered endpoint means that the datanode restarted. A request from
+        // another endpoint while the original process is alive means that its disks were cloned.
         if row.rpc_endpoint != request.rpc_endpoint && nodes.is_healthy(id) {
             return Err(RegisterRejected::IdInUse);
         }

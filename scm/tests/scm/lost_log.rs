@@ -32,8 +32,8 @@ impl Saved {
     }
 
     /// Restores the saved tables, overwrites all later log entries with zeros, and repairs the log.
-    /// The tables are restored because they are flushed rarely, so a real crash can lose the same
-    /// entries there.
+    /// Rolling back the tables is realistic: they are rarely flushed, so a real crash can also lose
+    /// those entries' effects.
     fn lose_later_entries(&self, dir: &Path) {
         std::fs::write(dir.join("scm.redb"), &self.tables).expect("writes");
         let segment = std::fs::File::options().write(true).open(&self.segment).expect("opens");

@@ -1,4 +1,5 @@
-//! Tests of the real service on a real log, as datanodes, the OM and administrators see it.
+//! Tests the real service on a real Raft log, from the perspective of datanodes, the OM and
+//! administrators.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

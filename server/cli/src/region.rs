@@ -26,7 +26,7 @@ impl ServerRegion {
     ) -> Result<Response<Bytes>, E> {
         let response = send(self.0.get().map_or(DEFAULT, String::as_str)).await?;
         let Some(expected) = expected_region(&response) else { return Ok(response) };
-        // The server refused the signature, so it did not handle the request.
+        // Retrying is safe: the server rejected the signature without executing the request.
         let response = send(&expected).await;
         // Cache only the first region. A command that uses several servers still works, because
         // each server's error reports the region to retry with.

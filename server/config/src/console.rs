@@ -18,8 +18,8 @@ pub struct ConsoleSection {
     /// S3 endpoint URL to use in share links. Defaults to the console's host and the S3 listener's
     /// port.
     pub s3_url: Option<String>,
-    /// The console's client id with the first provider in `oidc.issuers`; `None` disables OIDC
-    /// sign-in.
+    /// OAuth client id that the console uses with the first provider in `oidc.issuers`; `None`
+    /// disables OIDC sign-in.
     pub oidc_client: Option<String>,
     /// ARN of the role that the provider's users assume.
     pub oidc_role: Option<String>,

@@ -146,8 +146,8 @@ pub enum DesiredStateError {
     #[error("users {one:?} and {other:?} have the same {what}: each user needs its own")]
     Shared { one: String, other: String, what: &'static str },
     #[error(
-        "bucket {0:?}: not a valid bucket name: use 3 to 63 of a-z, 0-9, '.' and '-', and write \
-         volume:bucket for another volume"
+        "bucket {0:?}: not a valid bucket name: use 3 to 63 characters from a-z, 0-9, '.' and \
+         '-', and write volume:bucket for another volume"
     )]
     BucketName(String),
     #[error("bucket {0:?} is configured twice, with different {1}")]

@@ -25,8 +25,8 @@ pub struct IamSection {
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct IamPolicy {
-    /// Id of a `[[user]]`; `None` means the root administrator. All tables below use this field in
-    /// the same way.
+    /// Id of the owning `[[user]]`; `None` means the root administrator. The same applies to every
+    /// `account` field below.
     #[serde(default)]
     pub account: Option<String>,
     pub name: String,
@@ -180,7 +180,7 @@ fn once<'k>(
     if known.any(|known| known.eq_ignore_ascii_case(name)) {
         return Err(DesiredStateError::Given {
             what: what.to_owned(),
-            why: "it is configured twice".to_owned(),
+            why: "duplicate configuration entry".to_owned(),
         });
     }
     Ok(())

@@ -93,11 +93,13 @@ const FROM_ENVIRONMENT: &[&str] = &[
     "log.audit",
 ];
 
-/// Variable that contains a whole configuration file, for containers without a mounted file.
+/// Environment variable that holds the entire configuration as TOML, for containers that do not
+/// mount a file.
 const DOCUMENT: &str = "TRIOXIDE_CONFIG_TOML";
 
-/// Variables that change a setting's default. The container image uses them to listen on all
-/// interfaces; ordinary variables would override the operator's file and MinIO's default port.
+/// Environment variables that override only a setting's default. The container image uses them to
+/// listen on all interfaces without overriding the operator's configuration file or MinIO's default
+/// port.
 const DEFAULTS: [(&str, &str); 2] = [
     ("TRIOXIDE_DEFAULT_S3_ADDR", "gateway.s3_addr"),
     ("TRIOXIDE_DEFAULT_CONSOLE_ADDR", "console.addr"),
@@ -158,7 +160,8 @@ pub(super) fn load(
     let mut config = Config::deserialize(table).map_err(|error| invalid(whence.clone(), &error))?;
     config.configured = configured;
     (config.from_environment, config.notices) = (from_environment, notices);
-    // Check before anything is opened, because a failed startup can leave files behind.
+    // Validate the settings before opening any files, because a failed startup can leave files
+    // behind.
     let refused = |problem: String| LoadError::Invalid { whence: whence.clone(), problem };
     DesiredState::from_config(&config, Reading::Later)
         .map_err(|error| refused(error.to_string()))?;
@@ -543,7 +546,7 @@ mod tests {
             ),
             (
                 "[[iam.user]]\nname = \"c\"\naccess_key = \"CKEY\"\nsecret_key = \"short\"",
-                "iam.user \"c\": not a usable secret key",
+                "iam.user \"c\": invalid secret key",
             ),
             (
                 "[[iam.user]]\nname = \"c\"\naccess_key = \"CKEY\"\nsecret_key = \"long-enough\"\n\
@@ -552,7 +555,7 @@ mod tests {
             ),
             (
                 "[[iam.group]]\nname = \"g\"\n[[iam.group]]\nname = \"G\"",
-                "iam.group \"G\": it is configured twice",
+                "iam.group \"G\": duplicate configuration entry",
             ),
             ("[[iam.user]]\nname = \"c\"\npolicys = []", "did you mean `policies`?"),
             (

@@ -60,16 +60,16 @@ pub struct Config {
     pub log: LogSection,
     pub kms: KmsSection,
     pub oidc: OidcSection,
-    /// Storage classes besides STANDARD, and how their objects are stored. Must be the same for all
-    /// OMs and SCMs.
+    /// Additional storage classes and their replication settings. Must be identical on all OMs and
+    /// SCMs.
     pub storage_classes: BTreeMap<String, ClassReplication>,
     /// Webhooks to which buckets can send notifications.
     pub notifications: BTreeMap<String, NotificationSection>,
-    /// Accounts that must exist after startup.
+    /// Accounts to create at startup if they are missing.
     pub user: Vec<User>,
-    /// Buckets that must exist after startup.
+    /// Buckets to create at startup if they are missing.
     pub bucket: Vec<Bucket>,
-    /// IAM users, groups, roles and policies that must exist after startup.
+    /// IAM users, groups, roles and policies to provision at startup.
     pub iam: IamSection,
     /// Settings that came from environment variables, so that errors can name the variable.
     #[serde(skip)]
@@ -77,7 +77,7 @@ pub struct Config {
     /// Settings explicitly set in the file, in the environment or by a flag.
     #[serde(skip)]
     configured: BTreeSet<&'static str>,
-    /// Messages about environment variables.
+    /// Notices about environment variables, to be logged at startup.
     #[serde(skip)]
     pub notices: Vec<Notice>,
 }
@@ -108,7 +108,7 @@ pub struct GatewaySection {
     pub tls: TlsSection,
     /// Domains for virtual-hosted buckets: `bucket.DOMAIN`.
     pub domains: Vec<String>,
-    /// Region that clients sign for; `any` accepts every region.
+    /// Region that clients must use when signing requests; `any` accepts every region.
     pub region: String,
     /// Listener that serves buckets as websites; `None` disables it.
     pub website_addr: Option<SocketAddr>,
@@ -274,7 +274,7 @@ pub struct OmSection {
     /// Whether lifecycle rules also transition objects smaller than 128 KiB, unless the bucket
     /// overrides this setting.
     pub move_small_objects: bool,
-    /// Length of a day for lifecycle rules, for tests; `None` means a calendar day.
+    /// Overrides the length of a day in lifecycle rules (for testing). `None` uses calendar days.
     pub lifecycle_day: Option<Span>,
     /// How long the clock must run steadily after a jump before object locks and lifecycle rules
     /// trust it again.
@@ -403,7 +403,8 @@ pub enum LogFormat {
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct KmsSection {
-    /// Keys that must exist after startup. Removing a name here does not delete the key.
+    /// KMS keys to create at startup if they are missing. Removing a name from this list does not
+    /// delete the key.
     pub keys: Vec<String>,
     /// Key for SSE-KMS requests if neither the request nor the bucket specifies one. `None` rejects
     /// such requests.
@@ -458,12 +459,11 @@ pub struct NotificationSection {
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct RaftSection {
-    /// Number of entries above which the log is compacted.
+    /// Compact the log once it exceeds this many entries.
     pub log_entries: u64,
     /// Number of entries retained after compaction, so that slightly lagging members can catch up.
     pub keep_entries: u64,
-    /// Lets a leader serve reads without contacting the other members if a majority responded to it
-    /// within the last 0.6 s.
+    /// Lets the leader serve reads locally if it has heard from a majority within the last 0.6 s.
     pub lease_reads: bool,
 }
 
@@ -508,8 +508,8 @@ pub struct User {
     pub access_key: Option<String>,
     #[serde(default)]
     pub secret_key: Option<String>,
-    /// File that contains the secret key. Only the user that runs this process may have access to
-    /// it.
+    /// File that contains the secret key. It must be accessible only to the user running this
+    /// process.
     #[serde(default)]
     pub secret_key_file: Option<PathBuf>,
     /// Name of the environment variable with the secret key.
@@ -584,7 +584,7 @@ impl Config {
         self.configured.insert("gateway.s3_addr");
     }
 
-    /// Logs the messages about environment variables.
+    /// Logs the notices collected while reading environment variables.
     pub fn log_notices(&self) {
         self.notices.iter().for_each(Notice::log);
     }
@@ -595,8 +595,8 @@ impl Config {
         DesiredState::from_config(self, Reading::Now)
     }
 
-    /// Returns the names of two related settings for an error message. If an environment variable
-    /// set `given`, returns the names of the environment variables for both settings instead.
+    /// Returns display names for two related settings in an error message. If `given` came from the
+    /// environment, both are shown as environment variable names.
     fn names_of(&self, given: &'static str, beside: &'static str) -> [String; 2] {
         let name = |key: &str| {
             if self.from_environment.contains(given) {
@@ -616,7 +616,7 @@ impl Config {
     pub fn data(&self) -> Result<&Path, LoadError> {
         self.data.as_deref().ok_or(LoadError::Missing(
             "data",
-            "name a directory for all data of this process, for example with `--data data`",
+            "specify a data directory, for example with `--data data`",
         ))
     }
 

@@ -10,11 +10,10 @@ use tracing::{info, warn};
 
 use super::{Config, LoadError, Root};
 
-/// Variable with the names of buckets that must exist after startup, in addition to those in the
-/// file.
+/// Environment variable that lists additional buckets to create at startup.
 pub(super) const BUCKETS: &str = "TRIOXIDE_BUCKETS";
 
-/// MinIO's variables for the administrator's key pair, and their former names.
+/// MinIO's root credential variables, under both their current and legacy names.
 pub(super) const MINIO_KEYS: [&str; 2] = ["MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD"];
 pub(super) const OLD_MINIO_KEYS: [&str; 2] = ["MINIO_ACCESS_KEY", "MINIO_SECRET_KEY"];
 
@@ -44,11 +43,11 @@ impl fmt::Display for Notice {
             }
             Self::UnusedMinioKeys([user, password]) => write!(
                 f,
-                "ignoring {user} and {password}: the configuration has a key pair for the \
-                 administrator"
+                "ignoring {user} and {password}: the administrator's key pair is already \
+                 configured"
             ),
             Self::MinioArguments { address, ignored } => {
-                write!(f, "started with MinIO's arguments: S3 at {address}")?;
+                write!(f, "started with MinIO-style arguments; serving S3 on {address}")?;
                 if ignored.is_empty() {
                     Ok(())
                 } else {

@@ -58,8 +58,7 @@ impl Readiness {
         metrics::gauge!("process_ready").set(f64::from(u8::from(self.is_ready())));
     }
 
-    /// Marks the process as stopping. From now on it is never ready, even if its watcher reports
-    /// otherwise.
+    /// Marks the process as shutting down, which permanently overrides the readiness watcher.
     pub(crate) fn end(&self) {
         self.ended.store(true, Ordering::Release);
     }
@@ -155,7 +154,7 @@ fn router(has_operations: bool) -> Router<Arc<Admin>> {
 }
 
 type Reply = Result<Json<Value>, Failure>;
-/// The request head. Only a few routes read the body.
+/// The request line and headers. Only a few routes need the body.
 type Request = axum::http::request::Parts;
 
 async fn ready(State(admin): State<Arc<Admin>>) -> Response {
@@ -277,10 +276,11 @@ async fn status(State(admin): State<Arc<Admin>>, request: Request) -> Reply {
     let datanodes = datanodes.unwrap_or_default();
     let mut problems: Vec<String> = audit.problem().into_iter().collect();
     for (role, views) in [("OM", &om_views), ("SCM", &scm_views)] {
-        problems
-            .extend(members::silent(views).map(|(endpoint, why)| {
-                format!("the {role} at {endpoint} does not respond: {why}")
-            }));
+        problems.extend(
+            members::silent(views).map(|(endpoint, why)| {
+                format!("the {role} at {endpoint} is not responding: {why}")
+            }),
+        );
         problems.extend(members::without_vote(role, views));
         problems.extend(
             members::problems(views)
@@ -288,10 +288,10 @@ async fn status(State(admin): State<Arc<Admin>>, request: Request) -> Reply {
         );
     }
     if let Err(error) = &om_overview {
-        problems.push(format!("the OM does not respond: {error}"));
+        problems.push(format!("the OM is not responding: {error}"));
     }
     if let Err(error) = &scm_overview {
-        problems.push(format!("the SCM does not respond: {error}"));
+        problems.push(format!("the SCM is not responding: {error}"));
     }
     if let Ok(om) = &om_overview
         && !om.can_write
@@ -326,7 +326,7 @@ async fn status(State(admin): State<Arc<Admin>>, request: Request) -> Reply {
             (u64::from(scm.stale_datanodes), "datanode is", "datanodes are", "not responding"),
             (scm.missing, "container has", "containers have", "no replica"),
             (scm.lost_blocks, "block is", "blocks are", lost),
-            (scm.damaged_blocks, "block is", "blocks are", "damaged on some replica"),
+            (scm.damaged_blocks, "block is", "blocks are", "damaged on at least one replica"),
             (scm.under_replicated, "container has", "containers have", "too few replicas"),
         ] {
             let subject = if count == 1 { one } else { many };
@@ -402,8 +402,8 @@ async fn om_roles(State(admin): State<Arc<Admin>>, request: Request) -> Reply {
             .await;
     match members::show(&views) {
         Some(group) => Ok(Json(group)),
-        // No member responded in time. Call the leader: if that fails too, the error contains the
-        // reason.
+        // No member responded in time. Fall back to calling the leader, so that a failure at least
+        // yields a useful error.
         None => Ok(Json(view::raft(
             &operations.om.roles(admin.context(&request), ()).await.map_err(Failure::call)?,
         ))),
@@ -417,8 +417,8 @@ async fn scm_roles(State(admin): State<Arc<Admin>>, request: Request) -> Reply {
             .await;
     match members::show(&views) {
         Some(group) => Ok(Json(group)),
-        // No member responded in time. Call the leader: if that fails too, the error contains the
-        // reason.
+        // No member responded in time. Fall back to calling the leader, so that a failure at least
+        // yields a useful error.
         None => Ok(Json(view::raft(
             &operations.scm.roles(admin.context(&request), ()).await.map_err(Failure::call)?,
         ))),

@@ -243,7 +243,8 @@ pub(super) fn limits(quota: &Quota) -> Value {
     json!({"bytes": quota.bytes, "objects": quota.objects})
 }
 
-/// `usage` is `None` until buckets from an older release have been counted.
+/// Formats usage counters. `usage` is `None` until it has been backfilled for buckets created by an
+/// older release.
 fn used(usage: Option<&Usage>) -> Value {
     usage.map_or(Value::Null, |usage| json!({"bytes": usage.bytes, "objects": usage.objects}))
 }
@@ -255,7 +256,7 @@ pub(super) fn volume(info: &VolumeInfo) -> Value {
     })
 }
 
-/// `of` names the volume or bucket.
+/// Converts a quota and its usage to JSON. `of` is the volume or bucket name.
 pub(super) fn quota(of: &str, quota: &Quota, usage: Option<&Usage>) -> Value {
     json!({"id": of, "quota": limits(quota), "usage": used(usage)})
 }

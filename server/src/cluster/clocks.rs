@@ -23,7 +23,7 @@ const TOLERANCE_MS: i64 = 1_000;
 const READ_EVERY: Duration = Duration::from_secs(2);
 /// Response timeout. The timestamp in a slower response would be too inaccurate.
 const MAX_LATENCY: Duration = Duration::from_millis(500);
-/// Maximum age of a member's last response. Older ones are ignored.
+/// Clock samples older than this are ignored.
 const FRESH: Millis = Millis(10_000);
 
 rpc::service! {
@@ -43,7 +43,7 @@ pub(crate) struct ClusterClock {
 
 struct Other {
     role: &'static str,
-    /// The member's clock reading at the zero point of this process's monotonic clock.
+    /// The member's clock offset: its wall-clock time minus the local monotonic time.
     origin: i64,
     read: SteadyTime,
 }
@@ -139,9 +139,13 @@ impl ClusterClock {
         let is_wrong = ahead_ms != 0;
         let was_wrong = self.is_reported_wrong.swap(is_wrong, Ordering::Relaxed);
         if is_wrong && !was_wrong {
-            warn!(ahead_ms, "this machine's clock is wrong, using the clocks of the other members");
+            warn!(
+                ahead_ms,
+                "the local clock is skewed; falling back to the time reported by the other \
+                 members"
+            );
         } else if !is_wrong && was_wrong {
-            info!("this machine's clock is correct again");
+            info!("the local clock is back in sync");
         }
     }
 
@@ -157,7 +161,7 @@ impl ClusterClock {
             .collect()
     }
 
-    /// Returns the members whose clocks are wrong. `me` is the name for this process.
+    /// Returns the members with skewed clocks. `me` is the label to use for this process.
     pub(crate) fn wrong(&self, me: &str) -> Vec<WrongClock> {
         let own = milliseconds(self.own.now());
         let others = self.others();

@@ -100,8 +100,8 @@ const S3_CLASSES: [&str; 7] = [
     "DEEP_ARCHIVE",
 ];
 
-/// Returns the replication scheme for each storage class other than `STANDARD`, whose scheme is
-/// `own`.
+/// Returns the replication scheme for each storage class except `STANDARD`. `own` is the scheme
+/// used by `STANDARD`.
 fn storage_classes(config: &Config, own: Replication) -> BTreeMap<String, Replication> {
     let replication = |replication: &ClassReplication| match replication {
         ClassReplication::Default => own,
@@ -465,7 +465,7 @@ pub(crate) async fn until_writable(om: &dyn Om, entropy: &dyn Entropy, at_most: 
             Err(error) => error.to_string(),
         };
         if Instant::now() >= give_up {
-            tracing::warn!(why, "serving, but nothing can be written yet");
+            tracing::warn!(why, "serving, but not accepting writes yet");
             return;
         }
         tokio::time::sleep(Duration::from_millis(20)).await;
@@ -498,7 +498,7 @@ pub(crate) async fn watch_group(group: Group, ready: Arc<Readiness>) {
     }
 }
 
-/// Reports a datanode as ready while the SCM's leader receives its heartbeats.
+/// Reports the datanode as ready as long as its heartbeats reach the SCM leader.
 pub(crate) async fn watch_datanode(datanode: Arc<datanode::Datanode>, ready: Arc<Readiness>) {
     loop {
         ready.set(datanode.is_ready() && datanode.is_heard());
@@ -506,7 +506,7 @@ pub(crate) async fn watch_datanode(datanode: Arc<datanode::Datanode>, ready: Arc
     }
 }
 
-/// Reports a gateway as ready while an OM leader responds to it.
+/// Reports the gateway as ready as long as it can reach the OM leader.
 pub(crate) async fn watch_readiness(
     om: Arc<dyn Om>,
     ready: Arc<Readiness>,
@@ -544,7 +544,7 @@ impl Stages {
         for stage in [&self.clients, &self.roles, &self.log] {
             stage.start();
             if !stage.drained(DRAIN).await {
-                tracing::warn!("some tasks did not end in time, stopping anyway");
+                tracing::warn!("timed out waiting for tasks to finish, shutting down anyway");
             }
         }
     }

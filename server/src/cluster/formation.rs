@@ -11,7 +11,8 @@
 //!   has never been used. The leader adds it as a learner, removes the id that previously used its
 //!   endpoint, and makes it a voter once its log has caught up.
 //!
-//! A founder that lost its disk finds that its peers have logs and joins like any other member.
+//! If the founder loses its disk, it sees that its peers already have logs and rejoins like any
+//! other member.
 //!
 //! A join can be interrupted at any point. At every start, the member therefore asks the leader to
 //! confirm that it is a voter, and repeats the request until the leader confirms it.
@@ -56,8 +57,8 @@ pub struct MembershipStatus {
 }
 
 impl MembershipStatus {
-    /// Whether this member belongs to a founded group. Only the leader of such a group assigns ids
-    /// above [`FOUNDING_IDS`].
+    /// Whether this member's group has already been bootstrapped. An id above [`FOUNDING_IDS`]
+    /// implies this, because only an elected leader assigns such ids.
     fn knows_a_group(&self) -> bool {
         self.has_log || self.member.is_some_and(|member| member.0 > FOUNDING_IDS)
     }
@@ -88,7 +89,7 @@ rpc::service! {
     /// RPCs between members of the same role.
     pub trait Formation = 3, client FormationClient, server FormationServer {
         1 membership(()) -> MembershipStatus, rejects Never, from [Om, Scm];
-        /// Offers the member an id in the group that the caller is founding.
+        /// Assigns the recipient a member id in the Raft group that the caller is bootstrapping.
         2 invite(Invitation) -> (), rejects InvitationRejected, from [Om, Scm];
         /// Asks the leader for an id that has never been used.
         3 new_id(()) -> MemberId, rejects Never, from [Om, Scm];
@@ -106,9 +107,9 @@ struct Membership {
     /// Initial members of the group, if this process is the founder.
     #[n(1)]
     founding: Option<Vec<(MemberId, Endpoint)>>,
-    /// Whether the log for this id has been created. This flag is stored after the log is created
-    /// and before the first vote. If the flag is set but the log is missing, the member has lost
-    /// its votes and the entries that it had acknowledged.
+    /// Whether a Raft log has been created for this member id. Persisted after log creation and
+    /// before the first vote, so a missing log with this flag set means that votes and acknowledged
+    /// entries were lost.
     ///
     /// `None` until the flag is stored, and in files written by older versions.
     #[n(2)]
@@ -163,8 +164,7 @@ fn plan_next_step(roster: &Roster, statuses: &BTreeMap<Endpoint, MembershipStatu
     if roster.is_founder() && all_answered { NextStep::CreateGroup } else { NextStep::Wait }
 }
 
-/// Adds this process to the Raft group of its role, and handles the other members' requests about
-/// its membership.
+/// Joins this process to its role's Raft group, and answers membership queries from peers.
 pub(crate) struct GroupFormation {
     path: PathBuf,
     host: RaftHost,
@@ -211,7 +211,7 @@ impl GroupFormation {
     }
 
     /// Returns once the local Raft member is running. The member may still be a learner; a
-    /// background task requests its admission until it is a voter.
+    /// background task keeps asking the leader to promote it to voter.
     pub(crate) async fn run(
         self: &Arc<Self>,
         roster: &Roster,
@@ -249,7 +249,8 @@ impl GroupFormation {
         Ok(())
     }
 
-    /// Stores an id and returns it. If this process already has an id, returns that one instead.
+    /// Persists and returns the offered member id, or returns the existing id if one is already
+    /// stored.
     fn accept_id(
         &self,
         member: MemberId,
@@ -350,7 +351,7 @@ impl GroupFormation {
                     info!(
                         %other,
                         %error,
-                        "cannot get a member id from another member, will ask the next one"
+                        "cannot obtain a member id from this peer, trying the next peer"
                     )
                 }
             }
@@ -358,7 +359,8 @@ impl GroupFormation {
         Ok(())
     }
 
-    /// Starts the Raft member. Records that its log exists before the member can vote.
+    /// Starts the Raft member. A flag that marks the log as created is persisted before the member
+    /// can vote.
     async fn start_member(
         &self,
         membership: &Membership,
@@ -513,8 +515,8 @@ impl Formation for GroupFormation {
                 .await
                 .map_err(not_admitted)?;
         }
-        // A new member uses this endpoint now. The former member has lost its log, so its id must
-        // never vote again.
+        // The endpoint now belongs to a new member. Its predecessor lost its log, so the old member
+        // id must never vote again.
         for former in former {
             warn!(
                 %former,

@@ -1,14 +1,13 @@
 //! Obtains the certificate that identifies this process in the cluster.
 //!
-//! A process uses the certificate on its disk. Without one, it enrolls with the SCMs, using the
-//! join token. The very first SCM creates the cluster's certificate authority (CA), but only after
-//! every other configured SCM has replied that it does not know of a CA either. These replies prove
-//! knowledge of the join token. If the first SCM has been wiped, it therefore enrolls with the
-//! existing cluster instead of creating a second CA.
+//! A process reuses its stored certificate, or else enrolls with the SCMs using the join token. The
+//! first SCM creates the cluster's certificate authority (CA), but only after every other
+//! configured SCM confirms that it has no CA either. These replies are authenticated with the join
+//! token. A wiped first SCM therefore rejoins the existing cluster instead of creating a second CA.
 //!
-//! After a long downtime, the certificate on the disk may have expired. The members then no longer
-//! accept it, so the process enrolls again. An SCM that has the CA in its tables signs its own
-//! certificate, because after a long downtime of the whole cluster no other process could sign it.
+//! The stored certificate may expire during a long outage, in which case the process re-enrolls. An
+//! SCM whose tables hold the CA signs its own certificate instead, because after a cluster-wide
+//! outage no other process could.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -32,8 +31,8 @@ use crate::files;
 /// Enrollment timeout. Long enough to start a whole cluster by hand.
 const ENROLL_TIMEOUT: Duration = Duration::from_secs(600);
 const PAUSE: Duration = Duration::from_millis(300);
-const NO_AUTHORITY: &str = "this scm knows of no authority yet";
-const STARTING: &str = "the scm is starting";
+const NO_AUTHORITY: &str = "this SCM has no certificate authority yet";
+const STARTING: &str = "the SCM is starting";
 /// Time after which an SCM reports that the CA has been lost. This is longer than an existing SCM
 /// group takes to start.
 const LOST_AFTER: Duration = Duration::from_secs(60);
@@ -55,7 +54,7 @@ pub(crate) enum ObtainIdentityError {
     Io { what: &'static str, source: std::io::Error },
     #[error("tls: {0}")]
     Tls(#[from] pki::TlsError),
-    #[error("shut down before this process had a certificate")]
+    #[error("shut down before a certificate was obtained")]
     Shutdown,
 }
 
@@ -78,7 +77,7 @@ fn load_valid(
     }))
 }
 
-/// Returns the identity of a non-SCM process, enrolling first if necessary.
+/// Loads the identity for any role other than SCM, enrolling first if necessary.
 pub(crate) async fn enter(
     folder: &Path,
     role: PeerRole,
@@ -98,8 +97,8 @@ pub(crate) async fn enter(
 /// An SCM's identity at startup.
 pub(crate) struct ScmIdentity {
     pub(crate) identity: NodeIdentity,
-    /// Certificate authority, if this SCM created it. This SCM keeps the CA until the replicated
-    /// tables contain it.
+    /// The CA, if this SCM generated it. It is kept locally until it has been stored in the
+    /// replicated tables.
     pub(crate) authority: Option<String>,
 }
 
@@ -145,8 +144,8 @@ pub(crate) async fn enter_as_scm(
         identity.store(contact.folder)?;
         return Ok(ScmIdentity { identity, authority });
     }
-    // While this SCM is still asking the others for a certificate, answer their enrollment requests
-    // with a "no CA" error.
+    // While this SCM is still waiting for its own certificate, reject enrollment requests from its
+    // peers with a "no CA" error.
     let waiting = shutdown.child();
     let answering = report_no_authority(&contact, clock, entropy, &waiting).await?;
     let found = ask_other_scms(&contact, shutdown).await;
@@ -174,8 +173,8 @@ pub(crate) async fn enter_as_scm(
     }
 }
 
-/// Asks the other SCMs for an identity. `None` means that none of them knows of a CA and this SCM
-/// may create it.
+/// Tries to enroll with the other SCMs. Returns `None` if none of them has a CA, in which case this
+/// SCM may create one.
 async fn ask_other_scms(
     contact: &ScmEnrollment<'_>,
     shutdown: &Shutdown,
@@ -227,7 +226,7 @@ async fn ask_other_scms(
     }
 }
 
-/// Number of other SCMs that cannot sign, by reason.
+/// Counts of peer SCMs that declined to sign a certificate, by reason.
 #[derive(Debug, Default)]
 struct SigningRefusals {
     without_authority: usize,
@@ -343,8 +342,8 @@ impl Signer for ScmSigner {
             return service.sign(role, name, csr).await;
         }
         match (&self.made_here, role) {
-            // Sign only for members of the group that will store the CA. All other processes wait
-            // for the group.
+            // Issue certificates only to SCMs for now. Other roles must wait until the SCM group
+            // has formed.
             (Some(ca), PeerRole::Scm) => ca
                 .sign(csr, role, name, self.clock.now(), ClusterCa::MEMBER_VALIDITY)
                 .map_err(|error| Refused::No(error.to_string())),

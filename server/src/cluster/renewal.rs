@@ -51,7 +51,7 @@ impl Renewal {
             return warn!(
                 %renewed,
                 %present,
-                "the renewed certificate does not expire later than the current one, will retry"
+                "renewal did not extend the certificate's expiry, will retry"
             );
         }
         if let Err(error) = identity.store(&self.folder) {
@@ -68,9 +68,9 @@ impl Renewal {
         if !before.is_over(self.clock.now()) {
             return enroll::renew(&self.scms, &self.tls).await;
         }
-        // The SCMs were unreachable, or the machine slept, for the last third of the certificate's
-        // lifetime. No member accepts the expired certificate, but the SCMs still accept the join
-        // token.
+        // The certificate expired before it could be renewed, because the SCMs were unreachable or
+        // the machine was suspended. Members reject expired certificates, so re-enroll with the
+        // join token.
         let node = before.node();
         enroll::client(&self.scms, &self.token, node.role, &node.name, Duration::ZERO).await
     }

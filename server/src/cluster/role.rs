@@ -226,8 +226,8 @@ pub(crate) async fn scm(config: Config, parts: Parts) -> Result<(), Failed> {
         entered.authority.as_deref(),
         Arc::clone(&clock),
     )?);
-    // This SCM is also in the list of SCMs that can renew its certificate, because a cluster may
-    // have only one SCM.
+    // Include this SCM among its own renewal servers, because it may be the only SCM in the
+    // cluster.
     let tls = start.with_renewal(entered.identity, folder, roster.all.clone())?;
     let pool = start.pool(tls.clone());
     let connect: Arc<dyn Connect> = Arc::new(pool.expecting(PeerRole::Scm));
@@ -439,8 +439,8 @@ pub(crate) async fn gateway(config: Config, parts: Parts) -> Result<(), Failed> 
     start.describe(ServiceKind::Gateway, ("s3", s3_at), &more)?;
     start.meet(PeerRole::Om, start.oms()?.endpoints(), &pool);
     start.meet(PeerRole::Scm, start.scms()?.endpoints(), &pool);
-    // Administration uses its own certificate. The gateway's certificate gives access only to the
-    // namespace and to blocks.
+    // Admin calls use a separate certificate, because the gateway's certificate grants access only
+    // to the namespace and blocks.
     let admin_pool = start.pool(start.enter(PeerRole::Admin, "pki-admin").await?);
     let (admin_om, admin_scm) = (start.om_client(&admin_pool)?, start.scm_client(&admin_pool)?);
 

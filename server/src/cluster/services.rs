@@ -52,7 +52,7 @@ fn kind_of(role: PeerRole) -> Option<ServiceKind> {
     }
 }
 
-/// Describes a process that runs this release.
+/// Builds a service description stamped with this binary's version.
 pub(crate) fn service(
     kind: ServiceKind,
     name: &str,
@@ -96,8 +96,7 @@ impl KnownServices {
         })
     }
 
-    /// Sets the description of this process. The process does not announce itself until this is
-    /// set.
+    /// Sets this process's service description. Announcements start only after this call.
     pub(crate) fn set_own(&self, own: ServiceInfo) {
         let _ = self.own.set(own);
     }

@@ -9,8 +9,7 @@ use axum::body::Body;
 use axum::http::{HeaderMap, HeaderValue, Response, StatusCode, header};
 use sha2::{Digest, Sha256};
 
-/// The page that loads the other files. `__NONCE__` is replaced by the nonce of its content
-/// security policy.
+/// The console's HTML entry point. `__NONCE__` is replaced with the CSP nonce.
 pub(super) const PAGE: &str = include_str!("../../console/dist/index.html");
 
 pub(super) struct File {

@@ -13,7 +13,7 @@ use crate::admin::is_address;
 use server_config::Config;
 
 pub(super) struct Hosts {
-    /// Names in lowercase.
+    /// Accepted host names, in lowercase.
     names: Vec<String>,
     buckets: Addressing,
 }

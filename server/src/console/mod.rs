@@ -11,8 +11,8 @@
 //! cross-origin page cannot make the browser send an authorized request. The console can do only
 //! what its user's policies allow.
 //!
-//! Objects can contain any HTML. Every response except the console's page has a content security
-//! policy that forbids scripts, so an object cannot read the console's credentials.
+//! Objects can contain any HTML. Every response other than the console's own page carries a content
+//! security policy that forbids scripts, so an object cannot read the console's credentials.
 
 mod files;
 mod hosts;
@@ -116,7 +116,7 @@ pub(crate) fn start(
 
 struct Console {
     hosts: Hosts,
-    /// Settings that the page needs before the user has signed in.
+    /// Settings that the console needs before sign-in.
     settings: Value,
     page_policy: String,
     entropy: Arc<dyn Entropy>,
@@ -131,7 +131,7 @@ enum Target<'a> {
     Redirect,
     /// A static file, by name. The empty name refers to the main page.
     File(&'a str),
-    /// An administration request, with its path on the admin listener.
+    /// An admin API request, with its URI rewritten to the admin listener's path.
     Admin(Uri),
     S3,
 }
@@ -189,7 +189,7 @@ impl Console {
             Target::File("config") => self.settings(request.headers().get(header::HOST)),
             Target::File(name) => without_scripts(match files::find(name) {
                 Some(file) => file.respond(request.headers()),
-                None => text(StatusCode::NOT_FOUND, "The console has no such file.\n"),
+                None => text(StatusCode::NOT_FOUND, "File not found.\n"),
             }),
             Target::Admin(uri) => {
                 let signed = std::mem::replace(request.uri_mut(), uri);
@@ -225,7 +225,7 @@ impl Console {
         response
     }
 
-    /// Returns the page's settings, including the `Host` header as received. If a proxy changes
+    /// Returns the console's settings, including the `Host` header as received. If a proxy changes
     /// this header, the console must sign the changed value.
     fn settings(&self, host: Option<&HeaderValue>) -> Response<Body> {
         let mut settings = self.settings.clone();

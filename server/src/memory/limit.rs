@@ -7,8 +7,8 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-/// By default, a process gets a quarter of the machine's memory, because a machine often runs all
-/// four roles.
+/// Divisor for the default memory budget. A process takes a quarter of the machine's memory,
+/// because all four roles often share a machine.
 const PART_OF_MACHINE: u64 = 4;
 /// Lower bound for the default budget, in bytes. A quarter of a small machine's memory would be too
 /// little.
@@ -48,7 +48,7 @@ impl Limit {
         Self::find_below(Path::new("/"), setting)
     }
 
-    /// `root` is the root of the machine's file system.
+    /// Determines the memory limit, treating `root` as the file system root.
     fn find_below(root: &Path, setting: Option<u64>) -> Self {
         if let Some(bytes) = setting {
             return Self { bytes, source: Source::Setting };

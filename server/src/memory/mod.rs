@@ -2,7 +2,7 @@
 //!
 //! The budget is the `memory` setting, or the limit of the process's cgroup, or a fraction of the
 //! machine's memory. Every cache and every queue that grows with the load gets a share of it, so
-//! that a process with a limit stays below the limit and can start again after a crash.
+//! that the process stays within its limit, including during crash recovery.
 
 mod limit;
 
@@ -22,24 +22,24 @@ const BASE: u64 = 72 * MIB;
 /// buffers and page cache that the kernel cannot reclaim immediately.
 const KERNEL_PART: u64 = 8;
 
-/// Memory that each consumer in this process may use.
+/// Per-component memory budgets for this process.
 #[derive(Debug, Clone)]
 pub(crate) struct MemoryPlan {
-    /// Upload bodies in flight to the datanodes.
+    /// Budget for upload data in flight to the datanodes.
     pub(crate) uploads: usize,
-    /// Responses in flight to clients.
+    /// Budget for in-flight client responses.
     pub(crate) responses: usize,
     /// Default limit on client connections.
     pub(crate) connections: usize,
-    /// Access log records awaiting delivery.
+    /// Budget for access log records awaiting delivery.
     pub(crate) access_logs: usize,
     /// Cache of recent write-ahead log entries.
     pub(crate) log_cache: u64,
-    /// Proposed but not yet applied commands, per Raft group.
+    /// Budget for in-flight proposals, per Raft group.
     pub(crate) proposals: usize,
-    /// Namespace tables.
+    /// Memory settings for the OM's namespace tables.
     pub(crate) om_tables: TableOptions,
-    /// SCM tables.
+    /// Memory settings for the SCM tables.
     pub(crate) scm_tables: TableOptions,
     /// Page caches for the per-disk block indexes.
     pub(crate) block_index: usize,
@@ -55,8 +55,8 @@ pub(crate) enum Roles {
     Gateway,
 }
 
-/// A consumer's relative weight in the budget, and the bounds on its share in bytes. Memory beyond
-/// the maximum would not help.
+/// A component's relative weight in the memory budget, and its minimum and maximum allocation in
+/// bytes. The maximum is the most it can put to use.
 struct Share {
     weight: u64,
     min: u64,

@@ -40,7 +40,7 @@ impl Operation for ReadObject {
         if answer.body_bytes != self.objects.size {
             let Objects { size, .. } = self.objects;
             return Err(BenchError::Unexpected(format!(
-                "{} has {} bytes, not {size}",
+                "{} is {} bytes long, expected {size}",
                 ask.path, answer.body_bytes
             )));
         }

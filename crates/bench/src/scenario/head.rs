@@ -1,6 +1,6 @@
 //! Question: what does a request cost if it transfers no object data?
 //!
-//! Estimate: a GET that does not read a block. This takes 0.1 s of CPU time for 1,000 requests
+//! Estimate: a HEAD is a GET without the block read, so about 0.1 s of CPU time per 1,000 requests
 //! (HTTP 0.05, signature 0.02, lookup 0.03).
 
 use http::Method;

@@ -26,7 +26,9 @@ pub(crate) async fn run(
     let keys = String::from_utf8_lossy(&sample).matches("<Key>").count() as u64;
     let expected = PAGE.min(objects.count.saturating_sub(1));
     if keys != expected {
-        return Err(BenchError::Unexpected(format!("a page has {keys} keys, not {expected}")));
+        return Err(BenchError::Unexpected(format!(
+            "a page contained {keys} keys, expected {expected}"
+        )));
     }
     let outcome = drive(&bench.target, &bench.server, args.clients, args.requests, pages).await?;
     report.add(Row::new(format!("LIST {keys} keys"), args.clients, &outcome));

@@ -16,7 +16,7 @@ pub(crate) struct Objects {
 }
 
 impl Objects {
-    /// Writes the objects without measuring the writes.
+    /// Writes the objects as an untimed setup step.
     pub(crate) async fn write(
         bench: &Bench,
         name: &str,

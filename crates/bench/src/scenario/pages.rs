@@ -17,8 +17,7 @@ use crate::error::BenchError;
 use crate::report::{Report, Row, millis};
 
 const PREFIX: &str = "pages/";
-/// Number of times that the whole listing is read. For each page, only the fastest time counts, to
-/// filter out noise from other work on the machine.
+/// Number of passes over the full listing. Only each page's best time is kept, to filter out noise.
 const WALKS: usize = 3;
 const DELIMITER_PAGES: usize = 50;
 
@@ -79,7 +78,7 @@ async fn by_delimiter(
             || element(&page, "IsTruncated") != Some("false")
         {
             return Err(BenchError::Unexpected(format!(
-                "{prefixes} prefixes on one page, not {}",
+                "got {prefixes} prefixes on one page, expected {}",
                 args.prefixes
             )));
         }
@@ -127,7 +126,7 @@ async fn walk(client: &mut Client, keys: u64) -> Result<Walk, BenchError> {
         }
     }
     if found < keys {
-        return Err(BenchError::Unexpected(format!("listed {found} keys of {keys}")));
+        return Err(BenchError::Unexpected(format!("the listing returned {found} of {keys} keys")));
     }
     Ok(Walk { pages, bytes })
 }

@@ -55,7 +55,7 @@ impl LifecycleRule {
         let has_more_than_prefix = self.scope.tags().next().is_some() || self.scope.has_size();
         if let Some(days) = self.abort_uploads_after {
             positive(days, "'DaysAfterInitiation' for AbortIncompleteMultipartUpload action")?;
-            // An upload does not have a size or tags yet.
+            // Incomplete multipart uploads cannot be filtered by size or tags.
             if has_more_than_prefix {
                 return Err(Invalid::request(
                     "AbortIncompleteMultipartUpload cannot be specified with Tags or object sizes.",

@@ -54,7 +54,7 @@ impl TransitionMinimum {
 
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct LifecycleRule {
-    /// Unique among the rules. Generated if the owner did not choose one.
+    /// Rule id, unique within the configuration. Generated if omitted.
     #[n(0)]
     pub id: String,
     #[n(1)]
@@ -74,8 +74,8 @@ pub struct LifecycleRule {
     pub abort_uploads_after: Option<u32>,
 }
 
-/// Objects to which a rule applies. S3 has two forms for this, and Trioxide stores the one that the
-/// client sent.
+/// Selects the objects that a rule applies to. S3 accepts two syntaxes, and Trioxide preserves
+/// whichever the client used.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub enum RuleScope {
     /// S3's older form: a prefix directly in the rule.
@@ -200,7 +200,7 @@ impl RuleScope {
 /// The part of a bucket that a lifecycle scan reads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ScanScope {
-    /// Current versions of objects.
+    /// Current object versions.
     Current,
     /// Noncurrent versions, and delete markers.
     Noncurrent,

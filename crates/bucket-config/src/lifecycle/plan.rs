@@ -20,8 +20,7 @@ const SMALL_OBJECT: u64 = 128 << 10;
 pub enum Day {
     /// 24 hours. Actions become due at the following midnight (UTC).
     Calendar,
-    /// A shorter day for tests. Actions become due exactly when the days have passed, not at
-    /// midnight.
+    /// A shortened day for tests. Due times are exact instead of being rounded up to midnight.
     Short(Millis),
 }
 
@@ -101,7 +100,7 @@ pub struct Noncurrent<'a> {
 #[derive(Debug, Clone, Copy)]
 pub enum NoncurrentVersion<'a> {
     Object(LifecycleObject<'a>),
-    /// The key of a delete marker.
+    /// A delete marker, identified by its key.
     Marker(&'a str),
 }
 

@@ -162,10 +162,10 @@ where
         return Err(EnrollError::Impostor { at: at.clone() });
     }
     let identity = take(decode(&answer.message).map_err(failed)?, at, request)?;
-    // The SCM checks the names that it signs, but a bug there must not give this process another
-    // identity.
+    // Verify the issued name, so that an SCM bug cannot hand this process the wrong identity.
     if (identity.node().role, &identity.node().name) != (role, name) {
-        let source = IdentityError::Malformed("the certificate does not have the requested name");
+        let source =
+            IdentityError::Malformed("the issued certificate does not match the requested name");
         return Err(EnrollError::BadAnswer { at: at.clone(), source });
     }
     Ok(identity)
@@ -200,7 +200,7 @@ async fn renew_at(at: &Endpoint, tls: &Tls) -> Result<NodeIdentity, EnrollError>
     let before = tls.identity();
     if identity.node() != before.node() || identity.authority() != before.authority() {
         let source = IdentityError::Malformed(
-            "the certificate has a different name or authority than before",
+            "the renewed certificate has a different name or CA than the current one",
         );
         return Err(EnrollError::BadAnswer { at: at.clone(), source });
     }

@@ -1,4 +1,4 @@
-//! Limits the number of invalid join token proofs from each address.
+//! Rate-limits failed join token proofs per source address.
 
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
@@ -10,7 +10,7 @@ use quick_cache::unsync::Cache;
 /// without a limit, an attacker could flood the log and waste CPU time.
 const WRONG_PER_WINDOW: u32 = 10;
 const WINDOW: Duration = Duration::from_secs(60);
-/// Maximum number of tracked addresses. An evicted address gets a few more attempts.
+/// Maximum number of addresses to track. Evicting an address resets its failure count.
 const MAX_ADDRESSES: usize = 4096;
 
 #[derive(Debug)]

@@ -52,11 +52,11 @@ pub(crate) enum Answer {
     Later(#[n(0)] String),
 }
 
-/// Response to a new process: either an error without details, or a response with a proof.
+/// Enrollment response: either an opaque rejection or an authenticated reply.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub(crate) enum Verdict {
-    /// The proof is invalid, or the client's address has sent too many invalid proofs. The client
-    /// is not told which.
+    /// The proof is invalid, or the client's address is rate-limited. The client cannot tell the
+    /// two cases apart.
     #[n(0)]
     Unproven,
     #[n(1)]

@@ -26,7 +26,7 @@ fn now() -> Timestamp {
     Timestamp(u64::try_from(since.as_millis()).expect("fits"))
 }
 
-/// Signs certificates for all names that are not taken.
+/// Test CA that issues a certificate for any name not already in use.
 struct Authority {
     ca: ClusterCa,
     token: JoinToken,
@@ -202,8 +202,8 @@ async fn a_server_that_does_not_know_the_token_is_not_trusted() {
         let issued =
             authority.sign(asked.role, &name(&asked.name), &asked.csr).await.expect("signs");
         let message = super::message::encode(&super::message::Answer::Issued(issued));
-        // Reflects the client's proof back to the client. It is invalid there, because a proof is
-        // valid in only one direction.
+        // Echo the client's own proof back to it. Proofs are direction-specific, so the client must
+        // reject it.
         let verdict = Verdict::Proven(Proven { message: message.into(), proof: request.proof });
         send(&mut newcomer, &verdict).await.expect("sent");
     });

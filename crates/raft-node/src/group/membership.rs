@@ -1,4 +1,4 @@
-//! Changes the members of a group.
+//! Group membership changes.
 //!
 //! A member joins as a learner, under an id that has never been used, and votes once its log has
 //! caught up. A member that lost its log is removed and joins again under a new id, because it

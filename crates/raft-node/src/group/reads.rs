@@ -18,7 +18,7 @@ use super::Group;
 use crate::raft::TypeConfig;
 use crate::wal::StoredVote;
 
-/// Read waiting at the read barrier.
+/// Reply channel for a read that is blocked on the read barrier.
 pub(super) type Reader = oneshot::Sender<Result<(), ReadRefused>>;
 
 #[derive(Debug, Clone)]
@@ -47,9 +47,9 @@ pub(super) async fn serve(group: Group, mut queue: mpsc::UnboundedReceiver<Reade
 impl Group {
     /// Returns whether reads can skip the quorum round because this member is the only voter.
     ///
-    /// The first round of a term has waited for all earlier entries, and later writes are applied
-    /// before they are acknowledged. Other members cannot elect a leader without this one until it
-    /// has applied a change to the voter set.
+    /// The term's first leadership check already waited for all earlier entries, and later writes
+    /// are applied before they are acknowledged. No other leader can be elected without this
+    /// member's vote until this member has applied a change to the voter set.
     pub(super) fn can_read_alone(&self) -> bool {
         let confirmed = self.0.confirmed_term.load(Ordering::Acquire);
         let leads = {
@@ -92,7 +92,8 @@ impl Group {
         Ok(())
     }
 
-    /// Returns true if it is certain that no other member was elected before this call.
+    /// Confirms leadership. Returns true only if no other member can have been elected before this
+    /// call.
     async fn is_followed(&self, vote: StoredVote) -> bool {
         let timings = &self.0.config.timings;
         if self.0.config.lease_reads

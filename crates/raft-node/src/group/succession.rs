@@ -72,8 +72,7 @@ impl Group {
                 .current_vote(MemberId(vote.leader), endpoint, timings.election.start / 2)
                 .await;
             let is_gone = match held {
-                // If the leader was elected again in a later term, this member will soon hear from
-                // it.
+                // If the leader was re-elected in a later term, its next message will arrive soon.
                 Some(held) => {
                     !(held.committed && held.leader == vote.leader && held.term >= vote.term)
                 }

@@ -18,8 +18,7 @@ pub(super) struct AppendOrder {
     moved: Notify,
 }
 
-/// Longest time that a message waits for its predecessors. If they have not arrived by then, the
-/// stream must have ended.
+/// Maximum time a message waits for its predecessors before the stream is assumed to have ended.
 const MAX_WAIT: Duration = Duration::from_secs(1);
 
 /// Permission to process an append.

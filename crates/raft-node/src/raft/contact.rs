@@ -11,8 +11,7 @@ pub(crate) struct LeaderContact(Mutex<Contact>);
 
 struct Contact {
     last_message: Instant,
-    /// Last time at which this member's log contained everything that the leader knew to be
-    /// committed.
+    /// Most recent time at which this member's log had caught up to the leader's commit index.
     caught_up: Option<Instant>,
     reads_by_lease: bool,
     missing: Option<LogPosition>,
@@ -42,7 +41,7 @@ pub(super) enum Acknowledged {
 /// Result of comparing this member's log with an append from the leader.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum LogMatch {
-    /// The log agrees with the leader's up to here.
+    /// The log matches the leader's up to this position.
     Matches(Option<LogPosition>),
     /// The leader is still searching for the last common entry.
     Unknown,
@@ -89,7 +88,7 @@ impl LeaderContact {
         self.0.lock().caught_up
     }
 
-    /// Whether the leader serves lease reads, without contacting its followers.
+    /// Whether the leader serves lease reads, which skip the round trip to its followers.
     pub(crate) fn reads_by_lease(&self) -> bool {
         self.0.lock().reads_by_lease
     }

@@ -27,7 +27,7 @@ pub(crate) type Raft = openraft::Raft<TypeConfig, MachineAdapter>;
 
 /// Content of a snapshot.
 pub(crate) enum SnapshotData {
-    /// Marker for a state that can be read when a follower needs it.
+    /// Placeholder with no data. The state is read only when a follower needs it.
     Mark,
     Source(Box<dyn SnapshotSource>),
     /// Fully received but not yet installed.
@@ -43,7 +43,7 @@ struct Adapter {
     machine: Arc<dyn StateMachine>,
     /// Progress after the last `apply` or installed snapshot.
     applied: Mutex<Progress>,
-    /// Progress that was durable after the last flush.
+    /// Apply progress persisted by the last flush.
     marked: Mutex<Progress>,
     /// Index of the last snapshot handed to openraft.
     given: AtomicU64,
@@ -106,7 +106,7 @@ impl MachineAdapter {
         self.shared.pressure.notified().await;
     }
 
-    /// Resolves when a snapshot from another member has replaced the state since the last call.
+    /// Resolves once a snapshot has been installed since the previous call.
     pub(crate) async fn installed(&self) {
         self.shared.installed.notified().await;
     }
@@ -132,7 +132,7 @@ impl MachineAdapter {
     }
 
     /// Makes all applied entries durable and returns the index of the last one, up to which the log
-    /// may be purged. Blocks.
+    /// may be purged. Blocks the calling thread.
     pub(crate) fn flush(&self) -> Result<LogIndex, StorageFault> {
         let progress = self.applied();
         let durable = self.shared.machine.flush()?;

@@ -134,7 +134,7 @@ impl Network {
         voters.iter().map(of_majority).min().flatten()
     }
 
-    /// Returns the send time of the latest append to which `member` has responded.
+    /// Returns the send time of the latest append that `member` answered.
     pub(crate) fn last_answer(&self, member: MemberId) -> Option<Instant> {
         self.answered.lock().members.get(&member.0).map(|answer| answer.sent)
     }
@@ -204,7 +204,7 @@ pub(crate) struct Connection {
     purpose: Purpose,
 }
 
-/// Kind of appends that a connection carries.
+/// Type of append traffic on a connection.
 #[derive(Debug, Clone, Copy)]
 enum Purpose {
     /// Log entries, in order. They may have to wait for a slow disk.
@@ -261,7 +261,7 @@ impl Connection {
         let call = self.network.transport.call(to, method, cx, body);
         let answer = match tokio::time::timeout(within, call).await {
             Ok(Ok(Reply::Done(answer))) => answer,
-            Ok(Ok(Reply::Rejected(_))) => return Err(unanswered(&"it rejected the message")),
+            Ok(Ok(Reply::Rejected(_))) => return Err(unanswered(&"the peer rejected the message")),
             Ok(Err(CallFault::NotApplied(why @ NotApplied::Refused(_)))) => {
                 return Err(Unanswered { is_final: true, ..unanswered(&why) });
             }

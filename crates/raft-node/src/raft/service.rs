@@ -140,8 +140,8 @@ impl RaftService {
             None => appending.await,
             Some(position) => {
                 let permit = entry.append_order.wait(position, cx.deadline).await?;
-                // After the first poll, the append is in the core's queue, and the next one may
-                // follow.
+                // The first poll enqueues the append in the Raft core, so the next append may then
+                // proceed.
                 let first = futures_util::poll!(appending.as_mut());
                 permit.pass();
                 match first {

@@ -135,7 +135,7 @@ pub(crate) fn to_members(at: Option<&RaftLogId>, members: &Membership<u64, Node>
     }
 }
 
-/// Returns `None` if a voter is missing from the nodes. This never happens in a valid entry.
+/// Returns `None` if a voter has no matching node, which never happens in a valid entry.
 pub(crate) fn from_members(members: &StoredMembers) -> Option<RaftMembers> {
     let membership = if members.voters.is_empty() && members.nodes.is_empty() {
         Membership::default()

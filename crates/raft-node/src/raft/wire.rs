@@ -41,7 +41,7 @@ pub(super) struct Append<'a> {
     #[n(4)]
     #[cbor(borrow, with = "minicbor::bytes")]
     pub(super) entries: &'a [u8],
-    /// Position among the appends that are in flight; `None` for a single append.
+    /// Position in the stream of pipelined appends; `None` for a standalone append.
     #[n(5)]
     pub(super) position: Option<StreamPosition>,
     /// Whether the leader serves lease reads, which do not contact a majority each time. `None`

@@ -29,7 +29,7 @@ pub(super) struct Checks(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
-    /// Tables with rows that this pass has not checked yet. The next step uses the first one.
+    /// Tables that this pass has not finished checking. Each step takes the table at the front.
     unfinished: VecDeque<Table>,
     /// Resume key for each table. A table without an entry starts from the beginning.
     positions: BTreeMap<Table, Vec<u8>>,
@@ -42,7 +42,7 @@ struct State {
 }
 
 impl Checks {
-    /// Checks the next rows of the next table. Returns false at the end of a pass.
+    /// Checks one batch of rows from the next table. Returns false at the end of a pass.
     ///
     /// Must not be called concurrently.
     pub(super) fn step(&self, core: &impl Core, rows: &impl ReadTables) -> bool {
@@ -51,7 +51,7 @@ impl Checks {
         // remaining tables.
         if state.unfinished.is_empty() {
             state.unfinished = core.checked_tables().iter().copied().collect();
-            // The check takes a while, and `violations` must not wait for it.
+            // Release the lock so that the slow check does not block `violations`.
             drop(state);
             let found = check_all(core, rows);
             state = self.0.lock();
@@ -85,7 +85,7 @@ impl Checks {
         };
         let rows = state.broken.len();
         Some(format!(
-            "{rows} rows break an invariant (see this member's log), for example in table {}: \
+            "{rows} rows violate an invariant (see this member's log), for example in table {}: \
              {what}",
             table.name
         ))
@@ -121,7 +121,7 @@ fn is_small(core: &impl Core, rows: &impl ReadTables) -> Result<bool, StorageFau
 impl State {
     fn note_sums(&mut self, found: Vec<String>) {
         for wrong in found.iter().filter(|wrong| !self.broken_sums.contains(wrong)) {
-            tracing::error!(%wrong, "an invariant does not hold; please report this as a bug");
+            tracing::error!(%wrong, "invariant violated; please report this as a bug");
             metrics::counter!("invariant_violations_total", "table" => "several").increment(1);
         }
         self.broken_sums = found;
@@ -137,7 +137,7 @@ impl State {
         self.broken.retain(|(of, key), _| *of != table || is_broken(key));
     }
 
-    /// Checks the next rows of a table. Returns whether there are more.
+    /// Checks a table's next batch of rows. Returns whether any rows remain.
     fn check_next_rows(
         &mut self,
         core: &impl Core,
@@ -188,7 +188,7 @@ impl State {
             table = table.name,
             row = %Hex(key),
             %wrong,
-            "a row breaks an invariant; please report this as a bug"
+            "a row violates an invariant; please report this as a bug"
         );
         metrics::counter!("invariant_violations_total", "table" => table.name).increment(1);
         if self.broken.len() < MAX_REMEMBERED {

@@ -144,7 +144,7 @@ impl<'a> Merge<'a> {
         if self.disk.key() == Some(key) { self.disk.advance() } else { Ok(()) }
     }
 
-    /// Advances each layer that is before `target` to its first row at or after `target`.
+    /// Advances every layer to the first row whose key is at least `target`.
     fn seek(&mut self, target: &[u8]) -> Result<(), StorageFault> {
         for layer in &mut self.overlays {
             if layer.key().is_some_and(|key| key < target) {

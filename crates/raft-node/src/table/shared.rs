@@ -56,13 +56,13 @@ pub(super) struct Current {
     pub(super) store: Arc<Store>,
 }
 
-/// State at one applied index.
+/// Read view of the state as of a single applied index.
 #[derive(Clone)]
 pub(super) struct View {
     pub(super) active: Overlays,
     pub(super) frozen: Overlays,
     pub(super) pinned: Arc<Pinned>,
-    /// Apply progress of `active`, `frozen` and `pinned` combined.
+    /// Last applied position in the combined view of `active`, `frozen` and `pinned`.
     pub(super) progress: Arc<Progress>,
 }
 

@@ -114,7 +114,7 @@ impl Store {
         Ok(Pinned { rows, progress })
     }
 
-    /// Writes the changes and their progress in one durable transaction.
+    /// Writes the changes and the apply progress in one durable transaction.
     pub(super) fn commit(
         &self,
         changes: &Overlays,
@@ -176,13 +176,12 @@ fn write_progress(transaction: &WriteTransaction, progress: &Progress) -> Result
 pub(super) struct BulkInsert(WriteTransaction);
 
 impl BulkInsert {
-    /// Appends rows whose keys are greater than all earlier ones. The values include their
-    /// checksums.
+    /// Appends rows, which must sort after all existing rows. The values include their checksums.
     pub(super) fn append<'r>(
         &self,
         rows: impl Iterator<Item = (&'r [u8], &'r [u8])>,
     ) -> Result<(), StorageFault> {
-        guarded("filling the tables", || {
+        guarded("populating the tables", || {
             let mut table = self.0.open_table(ROWS)?;
             let mut cursor = table.upper_bound_mut(std::ops::Bound::<&[u8]>::Unbounded)?;
             for (key, sealed) in rows {
@@ -196,7 +195,7 @@ impl BulkInsert {
     }
 
     pub(super) fn commit(self, progress: &Progress) -> Result<(), StorageFault> {
-        guarded("writing the filled tables", || {
+        guarded("committing the bulk insert", || {
             write_progress(&self.0, progress)?;
             self.0.commit()?;
             Ok(())
@@ -208,7 +207,7 @@ impl BulkInsert {
 type Row<'r> = (&'r [u8], &'r [u8]);
 type Guard = AccessGuard<'static, &'static [u8]>;
 
-/// Rows as of one commit.
+/// Read snapshot of the rows as of a single commit.
 pub(super) struct Pinned {
     rows: ReadOnlyTable<&'static [u8], &'static [u8]>,
     progress: Progress,
@@ -224,7 +223,7 @@ impl Pinned {
         found.map(|sealed| unseal(key, sealed.value()).map(<[u8]>::to_vec)).transpose()
     }
 
-    /// Returns a cursor at the first row at or after `from`.
+    /// Returns a cursor positioned on the first row whose key is at least `from`.
     pub(super) fn cursor<'p>(
         &'p self,
         from: &[u8],

@@ -1,10 +1,10 @@
 //! The single thread that writes the log, with group commit.
 //!
-//! It takes all queued operations, writes them with one call, syncs once, and then completes them
-//! in order. Operations that arrive during a sync form the next batch, so the higher the load, the
-//! more entries share a sync. If syncs are fast, few operations arrive during one. The thread
-//! therefore waits briefly before the next batch if the last one shows that many callers are
-//! writing at the same time. A single writer never waits.
+//! The flusher takes all queued operations, writes them with one call, syncs once, and then
+//! completes them in order. Operations that arrive during a sync form the next batch, so the higher
+//! the load, the more entries share a sync. If syncs are fast, few operations arrive during one.
+//! The thread therefore waits briefly before the next batch if the last one shows that many callers
+//! are writing at the same time. A single writer never waits.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -29,9 +29,9 @@ use crate::LogPosition;
 /// Space that is reserved for the seal at the end of a segment.
 const SEAL_ROOM: u64 = 96;
 
-/// If the last batch had more operations than this, the thread waits for more to arrive before it
-/// writes the next batch. The wait grows with the size and the duration of the last batch, so many
-/// writers share one sync and a few writers wait only briefly.
+/// Batch size above which the flusher lingers for more operations before the next write. The delay
+/// scales with the last batch's size and duration, which amortizes syncs under heavy load and keeps
+/// latency low under light load.
 const MANY: u32 = 3;
 /// Maximum time to wait for more operations, no matter how long the disk's syncs take.
 const MAX_LINGER: Duration = Duration::from_millis(3);

@@ -86,8 +86,8 @@ pub(super) enum Note {
     /// Last frame of every segment except the newest one.
     #[n(7)]
     Seal,
-    /// The log was opened while this segment was the last one. Frames left after this point by an
-    /// earlier run are invalid.
+    /// Marks the point at which the log was reopened. Any subsequent frame from an earlier run is
+    /// stale.
     #[n(8)]
     Open,
 }

@@ -104,7 +104,7 @@ impl GroupLog {
         fits.last().map_or(end, |(last, _)| last + 1)
     }
 
-    /// Returns the entries that exist within the range, each with its index.
+    /// Returns the entries in the range, paired with their log indexes.
     pub(super) fn range(&self, from: u64, end: u64) -> impl Iterator<Item = (u64, &Slot)> {
         let from = from.max(self.first);
         let end = end.min(self.first + self.slots.len() as u64);

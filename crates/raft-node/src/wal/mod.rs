@@ -242,7 +242,7 @@ impl Wal {
         self.queue_with(group, None, |index| {
             let log = known(index, group)?;
             log.head.missing = missing;
-            // Earlier releases can still read this record; they ignore the new field.
+            // Earlier releases ignore the new field, so they can still read this record.
             Ok(Change::Note(Note::Checkpoint(log.head.clone())))
         });
     }

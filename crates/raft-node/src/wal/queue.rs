@@ -99,7 +99,7 @@ impl Shared {
         metrics::counter!("raft_wal_syncs").increment(count);
     }
 
-    /// Fails `operations`, all queued operations and all later ones.
+    /// Fails `operations`, along with every queued and future operation.
     pub(super) fn fail(&self, what: &str, operations: VecDeque<Operation>) {
         tracing::error!(%what, "cannot write the log; the process will exit");
         let waiting = {

@@ -89,7 +89,7 @@ pub(super) struct EntryToMove {
     location: FrameLocation,
 }
 
-/// Returns roughly `bytes` worth of live entries from a segment, and always at least one if any
+/// Returns roughly `bytes` bytes of live entries from a segment, and at least one entry if any
 /// exist.
 pub(super) fn leaving(index: &Index, segment: u64, bytes: u64) -> Vec<EntryToMove> {
     let (mut left, mut entries) = (bytes, Vec::new());

@@ -6,8 +6,8 @@
 //! next one is written, so only the last batch can be torn ([`Tearable`]). If frames of a later
 //! batch follow, the invalid frame is damage. Otherwise, the sync marker decides ([`synced`]).
 //!
-//! Each time the log is opened, a frame with a higher run number is written at its end. Frames of
-//! an earlier run after this point are invalid.
+//! Each time the log is opened, a frame with a higher run number is appended. Any subsequent frame
+//! with an older run number is stale.
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
@@ -80,7 +80,7 @@ fn check_end(
     let reached =
         last.map(|(segment, end)| SyncedEnd { segment: segment.sequence, offset: end.offset });
     if let Some(synced) = synced.filter(|synced| reached < Some(*synced)) {
-        let what = "the records from here on were acknowledged but cannot be read";
+        let what = "the records from this offset onward were acknowledged but cannot be read";
         let (file, offset) = match last {
             Some((segment, end)) if segment.sequence == synced.segment => {
                 (segment.path.clone(), end.offset)
@@ -137,7 +137,7 @@ fn open_segments(dir: &Path) -> Result<Vec<Segment>, OpenError> {
     Ok(segments)
 }
 
-/// End of a segment's frames.
+/// Point at which a segment's valid frames end.
 struct End {
     offset: u64,
     moment: BatchPosition,
@@ -146,8 +146,8 @@ struct End {
     torn_at: Option<u64>,
 }
 
-/// Batches that may be incomplete after the last valid frame. Frames of a later batch prove that
-/// the log is damaged.
+/// Batches following the last valid frame that a crash could have torn. A frame from any later
+/// batch proves that the log is corrupt.
 struct Tearable {
     /// The batch that was being written when the process exited.
     last: BatchPosition,
@@ -219,7 +219,8 @@ impl Replay<'_> {
             later => Ok(later),
         };
         if let Some((at, _)) = later.map_err(OpenError::io("reading", &segment.path))? {
-            let what = format!("a damaged record, followed by synced records from byte {at} on");
+            let what =
+                format!("a damaged record, followed by synced records starting at byte {at}");
             return Err(damaged(self.dir, &segment.path, offset, what));
         }
         // Do not reuse the number of the torn batch, because its frames may still be here.

@@ -96,7 +96,7 @@ fn repair(dir: &Path, cut: bool) -> Result<WalRepair, OpenError> {
     )))
 }
 
-/// Moves the segments after `file`, and the part of `file` from `offset` on, to the directory
+/// Moves the log's tail (`file` from `offset` onward, plus all later segments) into the directory
 /// `kept`.
 fn cut_off(dir: &Path, kept: &Path, file: &Path, offset: u64) -> io::Result<()> {
     std::fs::DirBuilder::new().recursive(true).mode(0o700).create(kept)?;

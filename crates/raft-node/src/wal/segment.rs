@@ -69,7 +69,7 @@ impl Segment {
     /// segment is deleted. A crash can then leave a spare file, which the next start deletes, but
     /// never a gap or a segment with a wrong header.
     pub(super) fn give_up_name(mut self, dir: &Path, sequence: u64) -> io::Result<Self> {
-        // Only segments before the current one are reused, and the new one comes after it.
+        // A recycled segment always precedes the current segment, and its new number follows it.
         assert!(
             self.sequence < sequence,
             "segment {} cannot be reused as segment {sequence}",

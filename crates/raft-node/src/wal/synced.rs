@@ -73,7 +73,7 @@ pub(super) struct SyncedNote {
 }
 
 impl SyncedNote {
-    /// Creates the file now, because the disk may be full later.
+    /// Creates the marker file up front, in case the disk fills up later.
     pub(super) fn open(dir: &Path) -> Self {
         let path = path(dir);
         let file =

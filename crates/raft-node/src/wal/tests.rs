@@ -293,7 +293,7 @@ fn check_and_continue(dir: &TempDir) -> u64 {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
 
-    /// A log truncated anywhere, within a frame or between frames, keeps all complete frames.
+    /// Truncating a log at any byte, even mid-frame, preserves all complete frames.
     #[test]
     fn a_log_cut_off_at_any_byte_can_be_opened(cut in 0.0..1.0_f64) {
         let (dir, path, end) = written(6);
@@ -378,8 +378,8 @@ fn frames_of_a_torn_batch_do_not_come_back() {
 
     let wal = open(&dir);
     assert_eq!(indexes(&wal, GROUP), [0, 1]);
-    // This entry is as long as the torn one. The frames after it therefore begin at positions where
-    // recovery looks for frames.
+    // This entry has the same length as the torn one, so the frames after it sit exactly where
+    // recovery expects the next frames.
     synced(|done| wal.append(GROUP, vec![(at(2), payload(2))], done));
     drop(wal);
     assert_eq!(indexes(&open(&dir), GROUP), [0, 1, 2]);
@@ -529,9 +529,9 @@ fn a_repair_of_an_earlier_segment_also_removes_the_later_ones() {
     append(&wal, GROUP, last.0 + 1..last.0 + 10);
 }
 
-/// If a new segment is still empty after a crash, the next start writes its `Open` note and the
-/// state of all groups to it as one batch. Here, that start is interrupted, and only the later
-/// pages of the batch reach the disk.
+/// If a crash leaves a new segment empty, the next startup writes the `Open` note and all group
+/// state to it in one batch. This test interrupts that startup, so that only the batch's later
+/// pages reach the disk.
 #[test]
 fn a_start_that_is_interrupted_in_a_fresh_segment_can_be_repeated() {
     let dir = TempDir::new().expect("a folder");

@@ -1,4 +1,4 @@
-//! Tests that reads are linearizable, whatever happens to the leader.
+//! Tests that reads stay linearizable across leader failures and changes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -125,8 +125,8 @@ async fn reads_that_wait_at_the_same_time_share_their_messages() {
     assert!((2..400).contains(&questions), "{questions} messages for 1000 reads");
 }
 
-/// Once armed, delivers only one more message to each follower: the next one with entries. The
-/// response to it arrives late. All other messages are lost.
+/// Once armed, delivers the next non-empty append to each follower and delays its response. Drops
+/// all other messages.
 struct LateAnswers {
     transport: Arc<dyn RaftTransport>,
     script: &'static Mutex<Script>,

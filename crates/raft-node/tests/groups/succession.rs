@@ -195,7 +195,7 @@ async fn a_follower_that_lost_synced_entries_gets_them_again_and_then_votes() {
         })
         .await;
 
-    // While another member is down, a majority needs the member that had lost entries.
+    // With another member down, the member that lost entries is needed for a quorum.
     let leader = cluster.leader().await.group.me().0;
     let other = [1, 2, 3].into_iter().find(|id| *id != leader && *id != damaged).expect("three");
     cluster.kill(other).await;

@@ -176,7 +176,7 @@ pub(crate) fn request(id: u128) -> Option<RequestId> {
     Some(RequestId::from_u128(id))
 }
 
-/// Changes a member's settings before it starts, and returns the transport that it uses.
+/// Hook that adjusts a member's settings before startup and returns its transport.
 pub(crate) type Setup = fn(&mut HostConfig, Arc<dyn RaftTransport>) -> Arc<dyn RaftTransport>;
 
 /// Several members on one network, each with its own directory.

@@ -42,8 +42,8 @@ impl HttpBlocks {
         Self { pool: Arc::new(Pool::new(dial)) }
     }
 
-    /// Sends a request and waits for the response head. If the datanode closed an idle connection
-    /// before the request was sent, retries once over a new connection.
+    /// Sends a request and waits for the response headers. If the datanode closed an idle
+    /// connection before the request was sent, retries once over a new connection.
     async fn exchange<R>(
         &self,
         endpoint: &Endpoint,
@@ -97,7 +97,7 @@ impl HttpBlocks {
         }
     }
 
-    /// Makes a call with a small response.
+    /// Makes a call and buffers its response, which must be small.
     async fn call<T, R>(
         &self,
         at: &Replica,

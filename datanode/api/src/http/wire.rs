@@ -1,5 +1,4 @@
-//! HTTP request and response heads, shared by the client in this package and the datanode's
-//! listener.
+//! HTTP request and response encoding, shared by this package's client and the datanode's listener.
 
 use std::time::Duration;
 
@@ -28,7 +27,7 @@ pub const OUTCOME: HeaderName = HeaderName::from_static("trioxide-outcome");
 #[error("malformed request: {0}")]
 pub struct BadRequest(pub &'static str);
 
-/// Parsed request head.
+/// Parsed request line and headers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Head {
     pub call: Call,
@@ -43,7 +42,7 @@ pub enum Call {
         block: BlockId,
         pipeline: PipelineId,
     },
-    /// The body is the content. The checksums are in the head.
+    /// The body holds the block data, and a header holds the checksums.
     PutInline {
         block: BlockId,
         pipeline: PipelineId,
@@ -74,7 +73,7 @@ const INLINE: &str = "inline";
 const STREAMED: &str = "streamed";
 
 impl Head {
-    /// Returns a request with this head for `endpoint`.
+    /// Builds the corresponding HTTP request, addressed to `endpoint`.
     pub fn to_request<B>(&self, endpoint: &Endpoint, body: B) -> Result<Request<B>, http::Error> {
         let block_path =
             |block: &BlockId| format!("/v1/blocks/{}/{}", block.container.0, block.local);
@@ -123,8 +122,7 @@ impl Head {
         request.body(body)
     }
 
-    /// Parses the head of a received request. Everything in it is validated here, so that no later
-    /// code has to parse it again.
+    /// Parses and fully validates the request line and headers.
     pub fn parse(parts: &request::Parts) -> Result<Self, BadRequest> {
         let headers = &parts.headers;
         let path = parts.uri.path().strip_prefix("/v1/").ok_or(BadRequest("path"))?;

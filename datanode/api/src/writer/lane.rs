@@ -1,4 +1,4 @@
-//! Lane: a bounded queue and a `write` call, which send a streamed block to one replica.
+//! A lane streams one block to one replica. It consists of a bounded queue feeding a `write` call.
 
 use std::io;
 use std::pin::Pin;
@@ -29,7 +29,7 @@ pub(super) struct Lane {
 #[derive(Debug)]
 enum Item {
     Data(Bytes, OwnedSemaphorePermit),
-    /// End of the block. If the queue closes without it, the writer was dropped.
+    /// End-of-block marker. If the queue closes without one, the writer was dropped.
     End,
 }
 
@@ -73,7 +73,7 @@ impl Lane {
         self.sent == length && self.is_open()
     }
 
-    /// Returns whether the call is still running.
+    /// Request to commit a block through its pipeline's log.
     pub(super) fn is_open(&self) -> bool {
         !self.capacity.is_closed()
     }
@@ -146,7 +146,7 @@ impl Stream for LaneStream {
             Some(_) => Poll::Ready(None),
             None => Poll::Ready(Some(Err(io::Error::new(
                 io::ErrorKind::ConnectionAborted,
-                "the writer has dropped the block",
+                "the writer abandoned the block",
             )))),
         }
     }

@@ -57,13 +57,13 @@ impl LeaderSearch {
         Some(chosen)
     }
 
-    /// Time until [`Self::next`] may return a replica.
+    /// Returns the delay until the next attempt is due; see [`Self::next`].
     pub(super) fn pause(&self) -> Duration {
         self.due.saturating_duration_since(Instant::now())
     }
 
-    /// Processes the response of a replica that is not the leader, or that has failed. `hint` is
-    /// the replica's leader hint.
+    /// Handles a failure or a "not leader" response from a replica. `hint` is the replica's leader
+    /// hint.
     pub(super) fn failed(&mut self, at: usize, hint: Option<usize>) {
         if let Some(asked) = self.asked.get_mut(at) {
             *asked = None;

@@ -206,8 +206,7 @@ fn a_tail_returns_committed_blocks_as_written() {
     assert_eq!(tail.written.keys().copied().collect::<Vec<_>>(), [4, 5]);
 }
 
-/// Returns the file of a closed container with three small blocks. The record of the second
-/// block is damaged.
+/// Builds a closed container file with three small blocks and corrupts the second block's record.
 fn with_damaged_record(blocks: Option<u64>) -> File {
     let mut file = File::new();
     file.replay.expect_synced(u64::MAX);

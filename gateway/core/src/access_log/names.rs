@@ -14,8 +14,8 @@ pub struct Delivery<'a> {
     pub account: &'a str,
     pub region: &'a str,
     pub bucket: &'a str,
-    /// Any time on the day of the first record. With event-time partitioning, all records are from
-    /// this day.
+    /// An arbitrary timestamp within the day of the first record. With event-time partitioning, all
+    /// records are from that day.
     pub day: Timestamp,
     pub delivered: Timestamp,
     /// Distinguishes log objects that were delivered in the same second.

@@ -19,7 +19,7 @@ enum HeaderText {
     Latin1,
 }
 
-/// Returns the canonical request exactly as specified.
+/// Returns the canonical request exactly as the Signature Version 4 specification defines it.
 pub fn canonical_request(head: &RequestHead, signed: &SignedRequest) -> String {
     String::from_utf8_lossy(&build(head, signed, &canonical_path(head), HeaderText::Raw))
         .into_owned()

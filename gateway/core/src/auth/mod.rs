@@ -52,12 +52,13 @@ pub enum AuthRequest {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum AcceptedSignatures {
     V4,
-    /// Version 4 everywhere, plus Version 2 in presigned URLs and forms, where boto3 and aws-cli
-    /// use it by default.
+    /// Accepts Signature Version 4 everywhere. Accepts Version 2 only in presigned URLs and forms,
+    /// where boto3 and aws-cli use it by default.
     #[default]
     V4AndPresignedV2,
     V4AndV2,
-    /// Version 4 for the services `iam` and `sts`. Signatures for `s3` are rejected.
+    /// Accepts Signature Version 4 scoped to `iam` or `sts`. Signatures scoped to `s3` are
+    /// rejected.
     Iam,
 }
 

@@ -93,10 +93,10 @@ fn parse_components(
             "Credential" => &mut credential,
             "SignedHeaders" => &mut signed_headers,
             "Signature" => &mut signature,
-            _ => return Err(malformed("a component is unknown")),
+            _ => return Err(malformed("it contains an unknown component")),
         };
         if slot.replace(value).is_some() {
-            return Err(malformed("a component is repeated"));
+            return Err(malformed("it contains a duplicate component"));
         }
     }
     let credential = credential.ok_or_else(|| malformed("the Credential is missing"))?;

@@ -1,8 +1,8 @@
 //! AWS Signature Version 2: an HMAC-SHA1 over a string that covers only part of the request
 //! (<https://docs.aws.amazon.com/AmazonS3/latest/API/RESTAuthentication.html>).
 //!
-//! boto3 and aws-cli use it by default for presigned URLs and forms, so it is accepted there by
-//! default. In the `Authorization` header, it must be enabled in the configuration.
+//! Version 2 is accepted by default in presigned URLs and forms, because boto3 and aws-cli generate
+//! them that way. Accepting it in the `Authorization` header must be enabled in the configuration.
 //!
 //! Version 2 uses the secret itself as the signing key, and the secret never leaves the OM. This
 //! module therefore returns all strings that a legitimate client may have signed, and the OM checks
@@ -53,7 +53,8 @@ pub struct SignedV2 {
     pub session_token: Option<String>,
 }
 
-/// Location and time of the signature. `text` is the time as the client sent it.
+/// Signature source (header or query string) and its timestamp. `text` is the timestamp as the
+/// client sent it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SourceV2 {
     Header {

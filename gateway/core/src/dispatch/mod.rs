@@ -92,7 +92,7 @@ fn control(head: &RequestHead, path: &str) -> Result<S3Operation, S3Error> {
     Ok(operation)
 }
 
-/// Chooses between operations that share a row of the table, based on a header or a second
+/// Chooses between operations that share a row of the dispatch table, based on a header or a second
 /// parameter.
 fn refine(operation: S3Operation, head: &RequestHead) -> Result<S3Operation, S3Error> {
     let query = head.query();

@@ -10,7 +10,7 @@ const SOURCE: &str = "x-amz-copy-source-server-side-encryption-customer-";
 /// Prefix of all other encryption headers, which specify how to encrypt a new object.
 const WRITE: &str = "x-amz-server-side-encryption";
 
-/// How an operation handles the headers that specify how to encrypt a new object.
+/// How an operation treats the server-side encryption headers for new objects.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Write {
     Obeys,

@@ -24,8 +24,7 @@ pub struct StreamDecryptor {
     wanted: Range<u64>,
     /// Position of the next segment in the object's stored data.
     position: u64,
-    /// Streams that have not been completely decrypted, in order. The next segment belongs to the
-    /// first of them.
+    /// Streams still to be decrypted, in order, starting with the current one.
     streams: VecDeque<SealedStream>,
     current: Option<(Salt, LessSafeKey)>,
     /// Buffered ciphertext, starting at `position`.

@@ -29,7 +29,7 @@ pub struct ErrorContext<'a> {
 /// a few KiB long.
 const MAX_FIELD: usize = 16 << 10;
 
-/// Maximum length of a string in the response, in bytes after XML escaping.
+/// Maximum length of a string echoed in the response, in bytes after XML escaping.
 const MAX_SHOWN: usize = 8 << 10;
 
 /// An error response to an S3 request.

@@ -67,7 +67,7 @@ impl FormDecoder {
     pub fn form(mut self) -> Result<Result<(Form, FormFile), Self>, S3Error> {
         loop {
             let progress = self.step()?;
-            // The buffer may already contain much of the file. Count only what comes before it.
+            // The buffer may already contain file data. Count only the bytes that precede the file.
             let in_front = match progress {
                 Progress::Wanting => self.taken,
                 Progress::Next | Progress::File(_) => self.taken.saturating_sub(self.buffer.len()),
@@ -262,14 +262,14 @@ impl FormFile {
         }
     }
 
-    /// Searches for a boundary that begins in the held bytes and continues in the new ones. Returns
-    /// the held bytes that belong to the file.
+    /// Searches for a boundary that straddles the held-back bytes and the new input. Returns the
+    /// held-back bytes that turn out to be file data.
     fn take_held(&mut self) -> Bytes {
         let reach = (self.boundary.length() - 1).min(self.waiting.len());
         let seam = [&self.held, self.waiting.get(..reach).unwrap_or_default()].concat();
         if let Some(at) = self.boundary.find(&seam) {
-            // The match must start in the held bytes, because the new bytes in `seam` are too few
-            // to contain a whole boundary.
+            // The match must start in the held-back bytes, because the new input in `seam` is
+            // shorter than a boundary.
             self.ended = true;
             return self.held.split_to(at);
         }

@@ -145,7 +145,7 @@ impl Form {
         let put = RequestHead { method: Method::PUT, target, headers, home: posted.home.clone() };
         match dispatch(&put)? {
             S3Operation::PutObject => Ok(put),
-            // A field turned the PUT into another operation.
+            // A form field caused the request to be routed to an operation other than PutObject.
             other => Err(S3Error::not_implemented(&format!("{other} with a form"))),
         }
     }

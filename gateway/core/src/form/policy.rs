@@ -209,7 +209,7 @@ impl Policy {
     }
 }
 
-/// The form's target bucket. `home` is the policy author's volume.
+/// The form's target bucket. `home` is the policy signer's volume.
 #[derive(Debug, Clone, Copy)]
 pub struct FormTarget<'a> {
     pub bucket: &'a BucketPath,
@@ -218,7 +218,7 @@ pub struct FormTarget<'a> {
 
 impl FormTarget<'_> {
     /// Returns all names that the policy may use for this bucket. A name without a volume refers to
-    /// the author's own volume, so a form cannot be sent to a bucket of the same name in another
+    /// the signer's own volume, so a form cannot be sent to a bucket of the same name in another
     /// volume.
     fn names(&self) -> Vec<String> {
         let (volume, name) = (self.bucket.volume(), self.bucket.name());

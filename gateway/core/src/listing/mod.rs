@@ -65,8 +65,8 @@ pub enum PageStart {
     /// client-supplied markers. If the string falls under a common prefix, the OM skips all keys
     /// with that prefix.
     After(String),
-    /// The page starts at the first name that is not less than this string. Trioxide's continuation
-    /// tokens contain this position.
+    /// The page starts at the first name greater than or equal to this string. Continuation tokens
+    /// encode this position.
     At(String),
 }
 

@@ -20,7 +20,7 @@ const FORMAT: u8 = 1;
 const AFTER: u8 = b'>';
 const AT: u8 = b'=';
 const CHECK: usize = 8;
-/// Maximum token length. The longest name, 1,024 bytes, encodes to a 1,379-character token.
+/// Maximum token length. The longest object key, 1,024 bytes, encodes to a 1,379-character token.
 const MAX_TOKEN: usize = 1500;
 
 impl ContinuationToken {

@@ -49,7 +49,7 @@ pub struct PayloadPlan {
 }
 
 impl PayloadPlan {
-    /// Creates the plan from the head. `mode` comes from authentication.
+    /// Creates the plan from the request headers. `mode` comes from authentication.
     pub fn parse(head: &RequestHead, mode: PayloadMode) -> Result<Self, S3Error> {
         let plan = Self::of_optional_body(head, mode)?;
         // A request with neither `Content-Length` nor `Transfer-Encoding` has no body. Accepting

@@ -128,7 +128,7 @@ fn bucket_before_s3(host: &str) -> Option<(&str, &str)> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Host(String);
 
-/// Returns the host of a request. An absolute target must contain the same host as the header, so
+/// Returns the host of a request. An absolute-form request target must match the `Host` header, so
 /// that a proxy and this server cannot disagree about the host.
 pub(super) fn host(uri: &Uri, headers: &HeaderMap) -> Result<Host, S3Error> {
     let mut values = headers.get_all(header::HOST).iter();

@@ -1,7 +1,7 @@
 //! Headers hoisted into the query string of a presigned URL.
 //!
-//! A URL has no headers, so SDKs put the headers that a request needs into its query, and S3 reads
-//! them there. They are signed as part of the query.
+//! A URL cannot carry headers, so SDKs move them into the query string, where S3 also accepts them.
+//! They are signed as query parameters.
 
 use http::{HeaderName, HeaderValue};
 
@@ -21,7 +21,7 @@ const SIGNATURE_PARAMETERS: [&str; 8] = [
     "x-amz-signedheaders",
 ];
 
-/// Headers without the prefix `x-amz-` that S3 reads from a presigned URL.
+/// Standard (non-`x-amz-`) headers that S3 accepts as query parameters in a presigned URL.
 const STANDARD_HEADERS: [&str; 13] = [
     "cache-control",
     "content-disposition",

@@ -51,7 +51,7 @@ impl Query {
         self.get(name).is_some()
     }
 
-    /// Returns the first parameter name that occurs more than once. Such a parameter is ambiguous.
+    /// Returns the first duplicated parameter name, if any. Duplicates make a request ambiguous.
     pub fn repeated(&self) -> Option<&str> {
         let mut names: Vec<&str> = self.pairs.iter().map(|(name, _)| name.as_str()).collect();
         names.sort_unstable();

@@ -145,8 +145,8 @@ impl ListObjectsResult<'_> {
             // Clients do not decode it here.
             out.text("Prefix", &scope.prefix);
             out.text("Marker", &encode(&self.request.marker));
-            // Like S3, send a marker only with a delimiter. Without one, clients continue after the
-            // last key that they received.
+            // Like S3, return the next marker only if the request has a delimiter. Otherwise,
+            // clients resume after the last key that they received.
             if let Some(last) = self.last.as_deref().filter(|_| scope.delimiter.is_some()) {
                 out.text("NextMarker", &encode(last));
             }

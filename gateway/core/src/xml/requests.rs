@@ -14,7 +14,7 @@ pub const MAX_DELETE_BODY: usize = 2 << 20;
 /// Maximum size of a CompleteMultipartUpload body. 10,000 parts with an ETag and one checksum each
 /// take about 2.2 MB.
 pub const MAX_COMPLETE_BODY: usize = 4 << 20;
-/// Maximum size of any other body.
+/// Size limit for request bodies that have no operation-specific limit.
 pub const MAX_SMALL_BODY: usize = 64 << 10;
 
 /// Maximum number of objects in a DeleteObjects request

@@ -111,7 +111,8 @@ pub struct PipelineId {
     pub uuid: Option<Uuid>,
 }
 
-/// The nodes where a client reads or writes a block. In Trioxide, this is always one gateway.
+/// The nodes that a client contacts to read or write a block. In Trioxide, this is always a single
+/// gateway.
 #[derive(Clone, PartialEq, Message)]
 pub struct Pipeline {
     #[prost(message, repeated, tag = "1")]

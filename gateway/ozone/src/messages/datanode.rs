@@ -260,7 +260,7 @@ pub struct BlockPut {
 
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub struct CommittedLength {
-    /// Must be the same block as in the request, or the client fails.
+    /// Must echo the request's block id, or the client reports an error.
     #[prost(message, required, tag = "1")]
     pub block: DatanodeBlockId,
     #[prost(int64, required, tag = "2")]

@@ -11,7 +11,7 @@ pub struct KeyArgs {
     pub volume: String,
     #[prost(string, required, tag = "2")]
     pub bucket: String,
-    /// Empty for the bucket itself.
+    /// Key name; empty for the bucket root.
     #[prost(string, required, tag = "3")]
     pub key: String,
     #[prost(uint64, optional, tag = "4")]
@@ -136,7 +136,7 @@ pub struct BasicKeyInfo {
 
 #[derive(Clone, PartialEq, Message)]
 pub struct FileStatus {
-    /// `None` for the bucket itself.
+    /// Key metadata, or `None` for the bucket root.
     #[prost(message, optional, tag = "2")]
     pub info: Option<KeyInfo>,
     #[prost(uint64, optional, tag = "3")]
@@ -369,8 +369,8 @@ pub struct DeleteError {
 pub struct SetTimes {
     #[prost(message, required, tag = "1")]
     pub args: KeyArgs,
-    /// Milliseconds since the Unix epoch. A negative number, which clients send as a large unsigned
-    /// one, leaves the time unchanged.
+    /// Modification time in milliseconds since the Unix epoch. A negative value (encoded as
+    /// unsigned) means "leave unchanged".
     #[prost(uint64, required, tag = "2")]
     pub modified: u64,
     #[prost(uint64, required, tag = "3")]

@@ -112,7 +112,7 @@ pub enum BucketLayout {
     /// Flat keys that clients treat as file paths.
     Legacy = 1,
     FileSystemOptimized = 2,
-    /// Flat keys that clients do not treat as file paths.
+    /// Flat namespace: keys are not interpreted as file paths.
     ObjectStore = 3,
 }
 
@@ -371,8 +371,8 @@ pub struct ServiceInfo {
     pub ports: Vec<ServicePort>,
     #[prost(message, optional, tag = "4")]
     pub role: Option<OmRole>,
-    /// OM version, which determines the request types that clients use. Version 3 requires the
-    /// server to support the fewest types.
+    /// OM version, from which clients choose their request types. Advertising version 3 minimizes
+    /// the number of request types we have to implement.
     #[prost(int32, optional, tag = "5")]
     pub version: Option<i32>,
     /// Must be present, or `hdfs dfs -rm` fails in the client.

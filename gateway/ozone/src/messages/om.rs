@@ -163,7 +163,7 @@ pub enum RequestBody {
     RenameKey(RenameKey),
     #[prost(message, tag = "34")]
     DeleteKey(KeyRequest),
-    /// Also the body of ListKeysLight.
+    /// Request body for both ListKeys and ListKeysLight.
     #[prost(message, tag = "35")]
     ListKeys(ListKeys),
     #[prost(message, tag = "36")]
@@ -299,8 +299,8 @@ pub enum ResponseBody {
     ListStatusLight(LightStatusesFound),
 }
 
-/// Statuses that Trioxide returns. All of them have existed since Ozone 1.4: a client cannot read a
-/// response with a status that its release does not know.
+/// Status codes that Trioxide returns. Limited to those defined in Ozone 1.4, because clients fail
+/// to parse responses with an unknown status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Enumeration)]
 #[repr(i32)]
 pub enum Status {

@@ -57,7 +57,7 @@ pub enum RpcStatus {
     Success = 0,
     /// The call failed. The connection stays open.
     Error = 1,
-    /// The server closes the connection.
+    /// Fatal error, after which the server closes the connection.
     Fatal = 2,
 }
 

@@ -1,4 +1,4 @@
-//! Bucket configurations that are just a document, without special behavior.
+//! Bucket configurations that are stored and returned without any special handling.
 
 use bucket_config::{
     BucketTags, CorsConfiguration, EncryptionConfiguration, OwnershipControls, PublicAccessBlock,

@@ -1,5 +1,5 @@
-//! `PutBucketLifecycleConfiguration` and `GetBucketLifecycleConfiguration`. One setting is in a
-//! header, not in the document.
+//! `PutBucketLifecycleConfiguration` and `GetBucketLifecycleConfiguration`. The minimum object size
+//! for transitions is sent in a header, not in the XML body.
 
 use bucket_config::LifecycleConfiguration;
 use bucket_config::lifecycle::TransitionMinimum;

@@ -1,8 +1,9 @@
 //! Bucket configurations. The same get, put and delete operations serve all kinds of configuration.
 //! A kind with special behavior has its own file.
 //!
-//! A put reads the whole document, validates it, and replaces the previous one. `gateway-core`
-//! defines the XML, and the response for a bucket without a configuration (`xml::configs`).
+//! A PUT request reads and validates the whole document, then replaces the stored one. The
+//! `xml::configs` module of `gateway-core` defines the XML formats and the response for an unset
+//! configuration.
 
 mod acceleration;
 mod kinds;
@@ -208,7 +209,9 @@ async fn set(cx: &OpContext, bucket: BucketPath, change: ConfigChange) -> Result
 fn invalid_log_target(why: InvalidLogTarget) -> S3Error {
     let text = match why {
         InvalidLogTarget::Itself => "A bucket cannot be the target of its own access log",
-        InvalidLogTarget::HasLog => "The target bucket for logging has its own access log",
+        InvalidLogTarget::HasLog => {
+            "The target bucket for logging must not have access logging enabled"
+        }
         InvalidLogTarget::IsEncrypted => {
             "The target bucket for logging is encrypted with SSE-KMS by default; use SSE-S3"
         }

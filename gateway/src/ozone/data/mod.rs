@@ -33,7 +33,7 @@ pub(super) const READ_BLOCK: u64 = 256 << 20;
 pub(super) const WRITE_BLOCK: u64 = 256 << 20;
 
 impl FrontEnd {
-    /// Returns the host at which a client reaches the data port.
+    /// Returns the data port host name to advertise to this client.
     pub(super) fn host(&self, caller: &Caller) -> String {
         self.config
             .data_host

@@ -10,13 +10,13 @@ use quick_cache::sync::Cache;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
-/// Maximum number of readers whose position is remembered. Each takes about a kilobyte.
+/// Maximum number of tracked reader positions. Each takes about a kilobyte.
 const MAX_READERS: usize = 1024;
-/// Time after which an unclaimed part is dropped. It is short because the part occupies memory, and
-/// because the client's permission is not checked again.
+/// Time after which an unused prefetched part is dropped. It is short because the part occupies
+/// memory, and because the client's permission is not checked again.
 const KEEP: Duration = Duration::from_secs(1);
 
-/// Position of a reader. It includes the access key for which the OM has authorized the read.
+/// A sequential reader's position, including the access key that the OM authorized for the read.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Position {
     pub(super) access_key: String,
@@ -24,8 +24,7 @@ pub(super) struct Position {
     pub(super) offset: u64,
 }
 
-/// A read that continues where an earlier one ended. Contains a channel to the task that has the
-/// bytes, if one was started.
+/// An anticipated sequential read. Holds a channel to the prefetch task, if one was started.
 #[derive(Clone)]
 pub(super) struct Expected(Option<mpsc::Sender<oneshot::Sender<Bytes>>>);
 
@@ -48,7 +47,7 @@ impl ReadAhead {
         self.0.insert(position, Expected(None));
     }
 
-    /// Reads the part at this position in the background.
+    /// Prefetches the part at the given position.
     pub(super) fn start(
         &self,
         position: Position,

@@ -25,10 +25,10 @@ const CHUNK: u64 = 4 << 20;
 /// Number of bytes that each checksum covers. Clients read at least this many bytes at a time, so a
 /// larger number makes large reads cheaper and small ones more expensive.
 const BYTES_PER_CHECKSUM: u32 = 1 << 20;
-/// Size of the requests with which Hadoop's client streams a file.
+/// Request size that Hadoop's client uses when streaming a file.
 const PART: u64 = BYTES_PER_CHECKSUM as u64;
 
-/// The range of an object covered by one visible block.
+/// The byte range of an object that one client-visible block covers.
 struct Block<'a> {
     grant: &'a ReadGrant,
     object: ObjectId,
@@ -112,7 +112,7 @@ impl Command<'_> {
         let block = Block::new(grant, id)?;
         let end = chunk.offset.checked_add(chunk.length).filter(|end| *end <= block.length);
         if end.is_none() || chunk.length > CHUNK {
-            let text = "the chunk is not in the block";
+            let text = "the requested chunk lies outside the block";
             return Err(Failure::new(ResultCode::UnableToFindChunk, text));
         }
         let data = match chunk.length {
@@ -149,12 +149,12 @@ impl Command<'_> {
         }
     }
 
-    /// Starts to read a part, if the gateway has memory to spare. Errors are ignored, because the
-    /// client's own request then repeats the read.
+    /// Starts prefetching a part if the gateway has spare memory. Errors are ignored: the read is
+    /// retried when the client requests that part.
     fn read_ahead(&self, grant: Grant, id: DatanodeBlockId, position: Position) {
         let (front, caller, first) = (Arc::clone(self.front), self.caller.clone(), position.offset);
         self.front.read_ahead.start(position, async move {
-            // Let the response to the current request go first.
+            // Yield so that the current response is sent before the prefetch starts.
             tokio::task::yield_now().await;
             let command = Command::new(&front, &caller);
             let (pool, user) = (&front.shared.response_memory, command.cx.memory_user());
@@ -165,8 +165,7 @@ impl Command<'_> {
         });
     }
 
-    /// Asks the OM where part of the object is stored. This also checks that the client may read
-    /// it.
+    /// Asks the OM for the block locations of a byte range. The OM also checks read permission.
     async fn locate(
         &self,
         block: &Block<'_>,

@@ -169,7 +169,7 @@ where
                         response.map(|body| tonic::body::Body::new(PacedResponse::new(body, watch)))
                     }
                     () = pace.ended() => {
-                        Status::new(Code::ResourceExhausted, "the request was too slow").into_http()
+                        Status::new(Code::ResourceExhausted, "transfer rate too low").into_http()
                     }
                 }
             });
@@ -221,8 +221,9 @@ impl StreamingService<Bytes> for SendMethod {
         async move {
             let mut requests = request.into_inner();
             let request = requests.message().await?;
-            let request = request
-                .ok_or_else(|| Status::new(Code::InvalidArgument, "the message is missing"))?;
+            let request = request.ok_or_else(|| {
+                Status::new(Code::InvalidArgument, "the gRPC request contains no message")
+            })?;
             let response = front.serve_block(remote, request).await;
             let response =
                 response.map_err(|error| Status::new(Code::InvalidArgument, error.to_string()))?;
@@ -233,8 +234,8 @@ impl StreamingService<Bytes> for SendMethod {
     }
 }
 
-/// Request body that measures how fast the client sends it, so that slow clients can be
-/// disconnected while others wait for memory.
+/// Request body wrapper that measures the client's upload rate, so that slow clients can be
+/// disconnected while other requests wait for memory.
 struct PacedBody<B> {
     body: B,
     pace: Arc<Pace>,

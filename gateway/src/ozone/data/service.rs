@@ -38,7 +38,10 @@ impl Failure {
 
     /// Returns a failure that makes the client ask the OM for a new token.
     pub(super) fn token() -> Self {
-        Self::new(ResultCode::BlockTokenVerificationFailed, "the block token is not valid here")
+        Self::new(
+            ResultCode::BlockTokenVerificationFailed,
+            "the block token is not valid on this gateway",
+        )
     }
 }
 
@@ -72,7 +75,7 @@ impl FrontEnd {
         let grant = self.tokens.open(&token.unwrap_or_default(), self.shared.clock.now());
         let outcome = match grant {
             Some(_) if request.len() - data > MAX_METADATA => {
-                Err(Failure::new(ResultCode::MalformedRequest, "the request is too long"))
+                Err(Failure::new(ResultCode::MalformedRequest, "the request is too large"))
             }
             Some(grant) => self.carry_out(remote, &grant, Request::decode(request)?).await,
             None => Err(Failure::token()),
@@ -170,7 +173,7 @@ impl FrontEnd {
         Ok(CommittedLength { block, length })
     }
 
-    /// Returns the file that a block belongs to, and the block's number in that file.
+    /// Returns the file that a block belongs to, and the block's index in that file.
     fn written_file(
         &self,
         grant: &Grant,

@@ -1,8 +1,8 @@
 //! Tokens for the data port.
 //!
 //! A token contains the identity of the client, the object that it may access, and a MAC under a
-//! key private to this process. Other gateways reject the token, and so does this one after a
-//! restart. Clients then ask the OM for new locations.
+//! key private to this process. Other gateways reject the token, as does the issuing gateway after
+//! a restart. Clients then ask the OM for new locations.
 
 use aws_lc_rs::hmac::{HMAC_SHA256, Key, sign, verify};
 use om_api::{AccessKeyId, DisplayUser, Requester, UserId};

@@ -1,4 +1,4 @@
-//! Converts the stored state to the OM's replies.
+//! Builds OM replies from the fake OM's state.
 
 use om_api::*;
 

@@ -32,7 +32,7 @@ use super::*;
 use crate::testing::{Namespace, key};
 use Permission::*;
 
-/// Ada's bucket `photos`, to which Bob and others want access.
+/// Test fixture: Ada's `photos` bucket, which other accounts try to access.
 struct Photos {
     om: Namespace,
     bucket: BucketId,
@@ -660,7 +660,7 @@ fn decisions_about_administration_can_be_explained() {
     let explanation = |id: &str, action| explain(&who(id), action, &RequestProperties::default());
     assert_eq!(
         explanation("ada", AdminAction::ListUsers),
-        "trioxide:ListUsers: it requires a cluster administrator"
+        "trioxide:ListUsers: the caller must be a cluster administrator"
     );
     assert_eq!(
         explain(
@@ -668,7 +668,7 @@ fn decisions_about_administration_can_be_explained() {
             AdminAction::CreateBucket(&path),
             &RequestProperties::default()
         ),
-        "s3:CreateBucket: it requires a signed request"
+        "s3:CreateBucket: the request must be signed"
     );
 }
 

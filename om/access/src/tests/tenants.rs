@@ -9,7 +9,8 @@ fn volume(name: &str) -> VolumeName {
     VolumeName::parse(name).expect("legal")
 }
 
-/// Returns the identity that delivers the log of a bucket in this volume to Ada's `photos`.
+/// Returns a log delivery identity whose source bucket is in the given volume and whose target is
+/// Ada's `photos` bucket.
 fn log_from(volume_name: &str) -> Identity {
     let mut om = Namespace::default();
     om.apply(EnsureUser { volume: Some(volume(volume_name)), ..om.account("bob") })
@@ -40,7 +41,7 @@ fn a_log_source_without_a_volume_means_the_default_volume() {
     for (arn, wanted) in [
         ("arn:aws:s3:::films", [true, false]),
         ("arn:aws:s3::red:films", [false, true]),
-        // Anybody who has a volume could create a bucket with this name.
+        // Any volume owner could create a bucket with this name.
         ("arn:aws:s3::*:films", [false, false]),
     ] {
         let mut photos = Photos::new();

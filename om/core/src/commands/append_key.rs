@@ -23,8 +23,8 @@ use crate::rows::{
 use crate::sizes;
 use crate::versions::check_newer;
 
-/// Appends the session's blocks to an object as a new part. If versioning is enabled, the longer
-/// object is a new version that shares the blocks of the previous one.
+/// Appends the session's blocks to an object as a new part. If versioning is enabled, the result is
+/// a new version that shares the blocks of the previous one.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct AppendKey {
     #[n(0)]
@@ -139,7 +139,7 @@ impl AppendKey {
         Ok(appended)
     }
 
-    /// Returns the object's row, extended by the new part, and the session's unused blocks.
+    /// Returns the object's row with the new part appended, along with the session's unused blocks.
     fn longer(
         self,
         mut row: KeyRow,
@@ -211,7 +211,7 @@ fn put(
         paths::rewrite(tables, bucket.id, key, &row)?;
         return Ok(KeyCommitted::new(row.head, bucket));
     }
-    // A lock protects only the version for which it was set.
+    // The new version does not inherit the previous version's Object Lock settings.
     row.head.lock = None;
     for piece in &current.body.pieces {
         add_reference(tables, piece.block)?;

@@ -21,8 +21,8 @@ use crate::rows::{
     Session, SessionEncryption, SessionRow, Storage, UserId,
 };
 
-/// Checks the condition, makes the new object the current version, frees the replaced version and
-/// the unused blocks, and ends the session.
+/// Checks the precondition, makes the new object the current version, frees the replaced version
+/// and the unused blocks, and ends the session.
 ///
 /// The session ends even if the commit is rejected. The gateway does not retry a rejected commit,
 /// so the blocks are freed immediately.
@@ -61,8 +61,8 @@ pub struct CommitKey {
     /// `None` allows the commit to replace any object.
     #[n(13)]
     pub replace_limit: Option<ReplaceLimit>,
-    /// Id that the key's parent directory must have, in a file system bucket. `None` accepts any
-    /// directory, and creates it if it is missing.
+    /// Expected id of the parent directory in a file system bucket. `None` accepts any parent, and
+    /// creates one if necessary.
     #[n(14)]
     pub parent: Option<ObjectId>,
 }
@@ -177,9 +177,8 @@ fn encryption_and_size(
             let size = plain_length(stored).ok_or(CommitKeyRejected::ForeignBlock)?;
             Ok((Some(encryption.clone()), size))
         }
-        // The session was opened to write a part or to append bytes. Its bytes are encrypted with
-        // the settings of that upload or of the existing object, so they cannot become a new
-        // object.
+        // The session was opened for a part upload or an append. Its data is encrypted with the
+        // upload's or the existing object's parameters, so it cannot be committed as a new object.
         Some(SessionEncryption::Part(_) | SessionEncryption::Append { .. }) => {
             Err(CommitKeyRejected::NoSuchSession)
         }

@@ -132,8 +132,8 @@ fn salt_and_size(
         (Some(_), Some(SessionEncryption::Part(salt))) => {
             Ok((Some(*salt), plain_length(stored).ok_or(CommitPartRejected::ForeignBlock)?))
         }
-        // The session was opened for another upload or for an object. Its bytes are encrypted with
-        // another key, or not at all.
+        // The session was not opened for this upload, so its data is encrypted with a different key
+        // or not at all.
         (None, Some(_))
         | (Some(_), None)
         | (Some(_), Some(SessionEncryption::Object(_) | SessionEncryption::Append { .. })) => {

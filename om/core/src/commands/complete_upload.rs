@@ -47,7 +47,7 @@ pub struct CompleteUpload {
     pub max_size: u64,
     #[n(8)]
     pub now: Timestamp,
-    /// Source of the change for event notifications. `None` if the bucket has no notifications.
+    /// Request origin reported in event notifications. `None` if the bucket has no notifications.
     #[n(9)]
     pub origin: Option<Origin>,
     /// `None` allows the object to replace any existing object.

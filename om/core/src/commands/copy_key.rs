@@ -128,7 +128,7 @@ pub struct CopyKey {
     /// set, because the replacement attributes carry their own redirect.
     #[n(16)]
     pub website_redirect: Option<String>,
-    /// Source of the change for event notifications. `None` if the bucket has no notifications.
+    /// Request origin reported in event notifications. `None` if the bucket has no notifications.
     #[n(17)]
     pub origin: Option<Origin>,
     /// `None` allows the copy to replace any object.
@@ -271,7 +271,7 @@ impl CopyKey {
     /// Returns whether this command would copy the current version onto itself without any change,
     /// which S3 rejects.
     ///
-    /// S3 accepts such a copy if the request specifies a storage class or a website redirect, or if
+    /// S3 accepts a self-copy if the request specifies a storage class or a website redirect, or if
     /// the copy is encrypted. The values may be the same as before, because clients use these
     /// copies to rewrite objects in place. A request without a storage class moves the object to
     /// `STANDARD`, but this does not count as a change.

@@ -13,11 +13,12 @@ use crate::rows::{
 };
 use crate::tables::{BUCKET_USAGE, BUCKETS, META};
 
-/// Counts up to `limit` rows. Returns whether more rows are left. The first such command in a
-/// cluster turns on usage accounting: from then on, new buckets have a usage row.
+/// Backfills bucket usage by scanning up to `limit` rows. Returns whether any rows remain. The
+/// first such command in a cluster turns on usage accounting: from then on, new buckets have a
+/// usage row.
 ///
-/// Buckets are counted one after another. While a bucket is being counted, its usage covers the
-/// rows before the current position, and is updated when those rows change.
+/// Buckets are scanned one at a time. During the scan, a bucket's usage covers only the rows before
+/// the cursor, and is updated when those rows change.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct CountUsage {
     #[n(0)]
@@ -103,7 +104,7 @@ fn count(
         if let Some(next) = rest {
             // Each scan starts at the previous position. If the position moved backward, rows would
             // be counted twice.
-            assert!(next >= position, "the position moved backward from {position:?} to {next:?}");
+            assert!(next >= position, "the cursor moved backward from {position:?} to {next:?}");
             row.counting = Some(next);
             break;
         }

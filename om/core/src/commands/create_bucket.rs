@@ -48,7 +48,7 @@ pub struct CreateBucket {
 
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub enum CreateBucketRejected {
-    /// The owner already has this bucket with the same settings.
+    /// The requester already owns this bucket, and its settings match the request.
     #[n(0)]
     OwnedByYou(#[n(0)] Box<BucketRow>),
     #[n(1)]
@@ -82,7 +82,8 @@ impl CreateBucket {
                 && existing.object_lock.is_some() >= with_lock
                 && acl.map(|acl| acl.acl) == self.acl
                 && (self.ownership.is_none() || ownership == self.ownership)
-                // S3 rejects tags for an existing bucket, even if they match the bucket's tags.
+                // S3 rejects CreateBucket with tags if the bucket already exists, even when the
+                // tags match.
                 && self.tags.is_none();
             let rejected = if is_same {
                 CreateBucketRejected::OwnedByYou(Box::new(existing))
@@ -146,7 +147,11 @@ impl CreateBucket {
         // The bucket id is the index of this log entry. If another bucket had the same id, the new
         // bucket would expose that bucket's objects.
         if namespace::bucket(tables, row.id)?.is_some() {
-            return Err(rows::malformed(BUCKETS, &format!("{} is in use", row.id)).into());
+            return Err(rows::malformed(
+                BUCKETS,
+                &format!("bucket id {} is already in use", row.id),
+            )
+            .into());
         }
         rows::put(tables, BUCKETS, &bucket_key(row.id), &row);
         rows::put(tables, BUCKET_NAMES, &name_key(&row.volume, &row.name), &row.id);

@@ -75,7 +75,8 @@ impl EndCredentials {
     }
 }
 
-/// Records when access keys were last used. The leader records a key at most once per interval.
+/// Updates the last-used time of access keys. The leader does this at most once per key per
+/// interval.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct RecordKeyUses {
     #[n(0)]

@@ -1,7 +1,7 @@
 //! Delegation tokens: temporary credentials that can be renewed up to a maximum date, or canceled
 //! early.
 //!
-//! [`super::OpenCredential`] issues them like all other temporary credentials.
+//! [`super::OpenCredential`] issues delegation tokens like any other temporary credential.
 
 use minicbor::{Decode, Encode};
 use tables::WriteTables;

@@ -99,7 +99,7 @@ fn leave_volume(
     let heir = next_at_home(tables, user, volume)?;
     let row = namespace::volume(tables, volume)?;
     match (heir, row) {
-        // Another account owns the volume and keeps it.
+        // The volume belongs to another account, so leave it in place.
         (_, Some(row)) if row.owner != user.id => {}
         (Some(owner), Some(row)) => {
             rows::put(tables, VOLUMES, volume.as_str().as_bytes(), &VolumeRow { owner, ..row });
@@ -202,7 +202,7 @@ mod tests {
         om.check();
         assert_eq!(om.apply(delete("bob")), Err(DeleteAccountRejected::NoSuchAccount));
         assert!(namespace::is_revoked(&om.tables, &AccessKeyId("BK".into())).expect("memory"));
-        // Everything else is as if `bob` had never existed.
+        // The remaining state must look as if `bob` had never existed.
         let mut left = om.tables.clone();
         left.delete(crate::tables::ACCOUNT_NUMBERS, &number.expect("given").0.to_be_bytes());
         left.delete(crate::tables::REVOKED_KEYS, b"BK");
@@ -300,7 +300,7 @@ mod tests {
             Err(CreateBucketRejected::NoSuchVolume),
             "the volume was deleted with its last account"
         );
-        // A later account with the same name may use another volume.
+        // An account recreated under the same name may use a different volume.
         tenant(&mut om, "red", "scarlet");
         om.check();
     }

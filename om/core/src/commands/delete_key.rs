@@ -32,7 +32,7 @@ pub struct DeleteKey {
     /// Owner of the delete marker. `None` means the owner of the bucket.
     #[n(3)]
     pub owner: Option<UserId>,
-    /// Source of the change for event notifications. `None` if the bucket has no notifications.
+    /// Request origin reported in event notifications. `None` if the bucket has no notifications.
     #[n(4)]
     pub origin: Option<Origin>,
     /// `None` allows the deletion of any object.
@@ -83,7 +83,7 @@ impl DeleteKey {
 pub(super) struct DeletionContext<'a> {
     pub(super) bucket: &'a BucketRow,
     pub(super) now: Timestamp,
-    /// Earliest possible current time (see [`crate::clock`]). Locks that expire later are still in
+    /// Lower bound on the current time (see [`crate::clock`]). Locks that expire later are still in
     /// force.
     pub(super) certain: Timestamp,
     pub(super) owner: &'a UserId,

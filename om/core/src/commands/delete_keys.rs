@@ -24,11 +24,11 @@ pub struct DeleteKeys {
     /// Owner of the delete markers. `None` means the owner of the bucket.
     #[n(3)]
     pub owner: Option<UserId>,
-    /// Source of the change for event notifications. `None` if the bucket has no notifications.
+    /// Request origin reported in event notifications. `None` if the bucket has no notifications.
     #[n(4)]
     pub origin: Option<Origin>,
-    /// Earliest possible current time (see [`crate::clock`]). Locks that expire later prevent a
-    /// deletion. `None` means `now`.
+    /// Lower bound on the current time (see [`crate::clock`]). Locks that expire after this time
+    /// block the deletion. `None` means `now`.
     #[n(5)]
     pub certain: Option<Timestamp>,
     /// For each deletion, the only account whose objects it may delete. `None` allows the deletion

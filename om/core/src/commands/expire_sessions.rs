@@ -9,9 +9,9 @@ use crate::blocks::FreedBlocks;
 use crate::rows::{self, SessionRow, session_key};
 use crate::tables::OPEN_KEYS;
 
-/// Ends the given sessions if they were opened before the given time, and returns how many it
-/// ended. If a client commits a session concurrently, the command that comes first in the log
-/// removes the session's row, and the other one is rejected or has no effect.
+/// Expires the listed sessions that were opened before the cutoff, and returns the count. If a
+/// client commits a session concurrently, the command that comes first in the log removes the
+/// session's row, and the other one is rejected or has no effect.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct ExpireSessions {
     #[n(0)]

@@ -22,7 +22,7 @@ use crate::versions;
 pub struct ExpireVersions {
     #[n(0)]
     pub bucket: BucketId,
-    /// Index of the log entry that set the rules.
+    /// Index of the log entry that set the lifecycle rules.
     #[n(1)]
     pub rules: LogIndex,
     /// Versions to expire, ordered newest first within each key.
@@ -30,7 +30,7 @@ pub struct ExpireVersions {
     pub ends: Vec<PlannedExpiration>,
     #[n(3)]
     pub now: Timestamp,
-    /// Earliest possible current time (see [`crate::clock`]). Locks that expire later are still in
+    /// Lower bound on the current time (see [`crate::clock`]). Locks that expire later are still in
     /// force. `None` means `now`.
     #[n(4)]
     pub certain: Option<Timestamp>,
@@ -51,7 +51,7 @@ pub struct PlannedExpiration {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 pub enum VersionExpiry {
-    /// Expires the current version like a deletion without a version id.
+    /// Expires the current version, as if it were deleted without a version id.
     #[n(0)]
     Current,
     /// Permanently deletes a noncurrent version if the key has at least `newer` more recent
@@ -61,7 +61,7 @@ pub enum VersionExpiry {
         #[n(0)]
         newer: u32,
     },
-    /// Deletes a delete marker that has no older versions.
+    /// Removes a delete marker that is its key's only remaining version.
     #[n(2)]
     LoneMarker,
 }
@@ -120,7 +120,7 @@ impl ExpireVersions {
 struct ExpiryContext<'a> {
     bucket: &'a BucketRow,
     now: Timestamp,
-    /// Earliest possible current time (see [`crate::clock`]). Locks that expire later are still in
+    /// Lower bound on the current time (see [`crate::clock`]). Locks that expire later are still in
     /// force.
     certain: Timestamp,
     /// Sequence number of the next change.
@@ -431,8 +431,8 @@ mod tests {
             };
             order.into_iter().zip(newer).map(one).collect()
         };
-        // The third version expires first. The second one then has no newer noncurrent version, so
-        // it stays. The first one expires, because the second one is newer.
+        // Version 3 expires first. That leaves version 2 with no newer noncurrent version, so it is
+        // kept. Version 1 expires because version 2 is newer.
         assert_eq!(expire(&mut om, bucket, ends([2, 1, 0], [0, 1, 1])), 2);
         assert_eq!(om.versions(bucket).len(), 2);
     }

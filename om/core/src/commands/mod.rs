@@ -134,7 +134,7 @@ impl Command {
     }
 }
 
-/// Rejection type of commands that are never rejected.
+/// Uninhabited rejection type for infallible commands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Never {}
 

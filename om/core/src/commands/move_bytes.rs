@@ -225,7 +225,7 @@ mod tests {
         om.apply(moving).expect("the object is unchanged");
         assert_eq!(om.deleted_blocks(), []);
         om.check();
-        // The two objects now have different replication.
+        // The two objects now have different replication configs.
         assert_eq!(om.apply(copy), Err(crate::CopyKeyRejected::NeedsBytes));
         om.check();
     }

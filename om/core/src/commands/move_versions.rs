@@ -46,7 +46,7 @@ pub enum VersionPlace {
 pub struct MoveVersions {
     #[n(0)]
     pub bucket: BucketId,
-    /// Index of the log entry that set the rules.
+    /// Index of the log entry that set the lifecycle rules.
     #[n(1)]
     pub rules: LogIndex,
     #[n(2)]

@@ -11,7 +11,7 @@ use crate::rows::{
 };
 use crate::sizes;
 
-/// An object that becomes the current version of a key.
+/// An object about to be committed as a key's current version.
 pub(super) struct NewObject {
     pub(super) object: ObjectId,
     pub(super) sequence: Sequence,

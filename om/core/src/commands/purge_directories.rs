@@ -33,7 +33,7 @@ impl PurgeDirectories {
         let mut freed = FreedBlocks::default();
         let mut removed = 0;
         let mut work = usize::try_from(self.limit).unwrap_or(usize::MAX);
-        // The next step handles the subdirectories that this step finds.
+        // Subdirectories found in this step are purged in the next one.
         let (directories, _) = keys_under(tables, DELETED_DIRECTORIES, b"", work)?;
         for inside in directories {
             if work == 0 {
@@ -60,7 +60,7 @@ impl PurgeDirectories {
     }
 }
 
-/// A batch of rows from the start of a directory.
+/// The first batch of entries in a directory.
 #[derive(Default)]
 struct Contents {
     rows: Vec<(Vec<u8>, KeyRow)>,

@@ -1,4 +1,4 @@
-//! Records the leader's time.
+//! Persists the leader's trusted time.
 
 use minicbor::{Decode, Encode};
 use tables::WriteTables;
@@ -20,8 +20,8 @@ pub struct RecordTime {
 impl RecordTime {
     pub(super) fn apply(self, _: LogIndex, tables: &mut dyn WriteTables) -> ApplyResult<(), Never> {
         rows::put(tables, META, RECORDED_TIME, &self.recorded);
-        // Default retentions start at `LOCK_CLOCK` or later. Reset `LOCK_CLOCK` to the recorded
-        // time. Otherwise, a clock that was briefly ahead would lengthen every later lock.
+        // Default retention periods never start before `LOCK_CLOCK`. Reset it here, so that a clock
+        // that briefly ran ahead does not lengthen every later lock.
         rows::put(tables, META, LOCK_CLOCK, &self.recorded.time);
         Ok(())
     }

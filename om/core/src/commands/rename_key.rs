@@ -25,9 +25,9 @@ use crate::versions;
 /// In a versioned bucket, the old key keeps its version under a delete marker, and the new key gets
 /// a version that shares the blocks.
 ///
-/// In a file system bucket, a directory moves with its contents. The rows of its contents stay the
-/// same. Each directory records the length of the longest path below it, so the rows of the
-/// destination's ancestors may need updating.
+/// In a file system bucket, renaming a directory moves its whole subtree without rewriting the
+/// descendants' rows. Each directory records the length of the longest path below it, so the rows
+/// of the destination's ancestors may need updating.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct RenameKey {
     #[n(0)]
@@ -48,7 +48,7 @@ pub struct RenameKey {
     pub owner: Option<UserId>,
     #[n(7)]
     pub now: Timestamp,
-    /// Source of the change for event notifications. `None` if the bucket has no notifications.
+    /// Request origin reported in event notifications. `None` if the bucket has no notifications.
     #[n(8)]
     pub origin: Option<Origin>,
     /// Source object at the time of authorization.
@@ -97,7 +97,7 @@ pub struct RenameOnce {
     pub parameters: [u8; 16],
 }
 
-/// Reply that is stored under the idempotency token.
+/// Cached reply for retries with the same idempotency token.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct RenamedOnce {
     /// Digest of the request that produced this reply. If a later request uses the same token with
@@ -150,8 +150,7 @@ impl RenameKey {
         }
         self.condition.check(there.map(|head| &head.etag))?;
         paths::check_rename(tables, bucket.id, (&self.source, &source), &self.key)?;
-        // If a version remains under the old name, the object's bytes count twice against the
-        // quota.
+        // If the old key retains a version, the object's size counts twice against the quota.
         let remains = bucket.versioning == Versioning::Enabled || !source.head.version.is_null();
         if remains {
             quota::check_object(tables, &bucket, &self.key, source.head.size)?;
@@ -174,8 +173,8 @@ impl RenameKey {
         Ok(committed)
     }
 
-    /// Removes the object from its old name. Each block keeps a reference for the new name. Returns
-    /// the delete marker, if there is one.
+    /// Unlinks the object from the source key, keeping one reference per block for the destination.
+    /// Returns the delete marker, if one was created.
     fn remove_source(
         &self,
         log: LogIndex,

@@ -31,8 +31,8 @@ impl SetBucketQuota {
         let bucket = existing_bucket(tables, self.bucket)?;
         let key = bucket_key(bucket.id);
         let row: Option<BucketUsageRow> = rows::get(tables, BUCKET_USAGE, &key)?;
-        // A bucket that was created by an earlier release gets its usage row here, and is counted
-        // later.
+        // Buckets created by an earlier release have no usage row. Create one now; the usage is
+        // backfilled later.
         let mut row =
             row.unwrap_or_else(|| BucketUsageRow::new(bucket.volume, Some(CountPosition::START)));
         let mut volume = volume_row(tables, &row.volume)?;

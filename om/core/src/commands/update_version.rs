@@ -30,7 +30,7 @@ pub struct UpdateVersion {
     /// [`crate::clock`]), so that a fast clock cannot end the retention too early.
     #[n(4)]
     pub now: Timestamp,
-    /// Source of the change for event notifications. `None` if the bucket has no notifications.
+    /// Request origin reported in event notifications. `None` if the bucket has no notifications.
     #[n(5)]
     pub origin: Option<Origin>,
     #[n(6)]

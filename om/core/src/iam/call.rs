@@ -19,7 +19,8 @@ pub enum Subject {
     Arn(String),
     /// A resource that the call creates, with its path and name.
     New(Kind, String, String),
-    /// A resource after it has been renamed. Fields that are missing from `new` stay the same.
+    /// A resource under its post-rename name and path. Fields unset in `new` keep their current
+    /// values.
     Renamed {
         kind: Kind,
         name: String,
@@ -53,8 +54,8 @@ pub struct Simulation {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Call {
     pub subject: Subject,
-    /// A second resource for which the caller needs the same permission: a user or group under its
-    /// new name.
+    /// Additional resource to authorize with the same permission: the new name of a renamed user or
+    /// group.
     pub also: Option<Subject>,
     pub work: Work,
 }
@@ -481,15 +482,14 @@ impl Reader<'_, '_> {
 
     fn name(&self, field: &str, max: usize) -> Result<String, IamError> {
         let name = self.query.required(field)?;
-        // Account ids follow different rules.
+        // Account ids are not subject to the IAM user name rules.
         if !(field == "UserName" && self.caller.means_account) {
             check_name(field, name, max)?;
         }
         Ok(name.to_owned())
     }
 
-    /// Returns the user that the call refers to. `None` means the account's root user, which is the
-    /// caller in this case.
+    /// Returns the call's target user. `None` means that the root user is acting on itself.
     fn user_or_self(&self) -> Result<Option<String>, IamError> {
         match self.query.text("UserName") {
             Some(_) => self.name("UserName", 64).map(Some),
@@ -652,8 +652,8 @@ impl Reader<'_, '_> {
         if resources.iter().any(|arn| arn.len() > 2048) {
             return Err(self.invalid("ResourceArns", "must be at most 2048 bytes each"));
         }
-        // The cost of a decision is the length of the policies, multiplied by the length of the
-        // values that they are compared with.
+        // Evaluation cost is estimated as the policy length times the length of the values being
+        // matched.
         let text: usize = policies.iter().map(String::len).sum::<usize>() + MAX_HELD_TEXT;
         let longest = resources.iter().map(String::len).max().unwrap_or(1).max(32);
         let cost = actions

@@ -32,7 +32,7 @@ pub fn account_by_id(tables: &dyn ReadTables, id: &str) -> Result<Option<UserRow
     namespace::user(tables, &account_named(tables, id)?)
 }
 
-/// Returns the id of the account with this number or id. Does not check whether the account exists.
+/// Resolves an account number or id to an account id, without checking that the account exists.
 pub fn account_named(tables: &dyn ReadTables, name: &str) -> Result<UserId, StorageFault> {
     let of_number = match AccountNumber::parse(name) {
         Some(number) => rows::get::<UserId>(tables, ACCOUNT_NUMBERS, &number.0.to_be_bytes())?,

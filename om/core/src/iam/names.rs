@@ -20,7 +20,7 @@ pub(super) fn check_name(what: &str, name: &str, max: usize) -> Result<(), IamEr
     Ok(())
 }
 
-/// Checks a path: `/`, or visible ASCII characters between two slashes.
+/// Validates an IAM path: either `/`, or visible ASCII that starts and ends with a slash.
 pub(super) fn check_path(path: &str) -> Result<(), IamError> {
     let is_legal = path.bytes().all(|byte| byte.is_ascii_graphic());
     if path.len() > 512 || !is_legal || !path.starts_with('/') || !path.ends_with('/') {
@@ -35,7 +35,10 @@ pub(super) fn check_path(path: &str) -> Result<(), IamError> {
 /// Validates tag count, lengths and characters using AWS's rules.
 pub(super) fn check_tags(tags: &[(String, String)], max: usize) -> Result<(), IamError> {
     if tags.len() > max {
-        return Err(IamError::new(IamErrorCode::LimitExceeded, format!("at most {max} tags")));
+        return Err(IamError::new(
+            IamErrorCode::LimitExceeded,
+            format!("too many tags (maximum {max})"),
+        ));
     }
     for (number, (key, value)) in tags.iter().enumerate() {
         let is_legal = |text: &str| {

@@ -29,8 +29,8 @@ impl<'a> Query<'a> {
         }
     }
 
-    /// Checks that the members of all lists are numbered from 1 without gaps, and that none is
-    /// empty. Otherwise, part of a list could be silently ignored. Also rejects overlong names.
+    /// Checks that every list parameter is numbered from 1 without gaps and has no empty members.
+    /// Otherwise, part of a list could be silently ignored. Also rejects overlong parameter names.
     pub fn check_lists(&self) -> Result<(), IamError> {
         let mut lists: BTreeMap<&str, BTreeSet<usize>> = BTreeMap::new();
         for (name, value) in self.0 {
@@ -81,7 +81,7 @@ impl<'a> Query<'a> {
         self.text(name).is_some_and(|text| text.eq_ignore_ascii_case("true"))
     }
 
-    /// Returns `Name.member.1`, `Name.member.2` and so on, up to the first missing number.
+    /// Returns the values of `Name.member.1`, `Name.member.2` and so on, stopping at the first gap.
     pub fn list(&self, name: &str) -> Vec<&'a str> {
         (1..).map_while(|number| self.text(&format!("{name}.member.{number}"))).collect()
     }
@@ -95,7 +95,7 @@ impl<'a> Query<'a> {
                 self.text(&format!("Tags.member.{number}.Value")).unwrap_or_default().to_owned(),
             ))
         };
-        // One tag too many is enough to reject the list.
+        // Read just one tag past the limit, which is enough to reject the list.
         let numbers = self.members("Tags").take(MAX_TAGS + 1);
         let tags: Vec<_> = numbers.map(pair).collect::<Result<_, IamError>>()?;
         super::names::check_tags(&tags, MAX_TAGS)?;

@@ -35,7 +35,7 @@ pub enum PolicyScope {
     Aws,
 }
 
-/// A query with validated names.
+/// A validated, read-only IAM query.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum View {
     /// `None` means the root user of the account.

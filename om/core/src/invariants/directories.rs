@@ -113,10 +113,7 @@ fn check_path(
             return;
         };
         if directory.longest_below < length {
-            found.push(format!(
-                "the directory {} does not record the length of its longest path",
-                directory.name
-            ));
+            found.push(format!("directory {} has a stale longest-path length", directory.name));
         }
         length += directory.name.len();
         if length > ObjectKey::MAX_BYTES {

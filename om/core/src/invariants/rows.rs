@@ -1,7 +1,7 @@
 //! Invariants of a single row and the few rows it refers to.
 //!
-//! Tests check every row. Running members check a sample, so each check must be cheap and may read
-//! only a limited number of other rows.
+//! Tests check every row. In production, members check only a sample, so each check must be cheap
+//! and may read only a limited number of other rows.
 
 use std::collections::BTreeSet;
 
@@ -54,7 +54,7 @@ pub fn check_row(
         BUCKET_NAMES => {
             let id: BucketId = decode(value, table.name)?;
             expect(found, has(BUCKETS, &bucket_key(id))?, || {
-                format!("a bucket name refers to {id}, which does not exist")
+                format!("a bucket name maps to nonexistent bucket {id}")
             });
         }
         BUCKETS => {
@@ -66,7 +66,7 @@ pub fn check_row(
             let is_listed =
                 has(USER_BUCKETS, &user_bucket_key(&row.owner, &row.volume, &row.name))?;
             expect(found, is_named && is_listed, || {
-                format!("{} cannot be found by its name or owner", row.id)
+                format!("{} is missing from the name or owner index", row.id)
             });
         }
         KEYS => {

@@ -70,14 +70,13 @@ pub(super) fn check_volume(
     })?;
     if seen <= MAX_ROWS && (sum.usage, sum.granted) != (row.usage, row.granted) {
         let name = String::from_utf8_lossy(key);
-        found.push(format!("the volume {name} has {row:?}, but its buckets have {sum:?}"));
+        found.push(format!("volume {name} records {row:?}, but its buckets total {sum:?}"));
     }
     Ok(())
 }
 
-/// Checks that every bucket has a row with its exact usage, and that the usage of each volume is
-/// the sum of its buckets. While a bucket is being counted, its usage includes only the rows before
-/// the current position.
+/// Checks that every bucket's usage row is exact, and that each volume's usage is the sum over its
+/// buckets. During a backfill, a bucket's usage covers only the rows before the cursor.
 pub(super) fn usage_is_exact(
     tables: &dyn ReadTables,
     found: &mut Vec<String>,
@@ -96,13 +95,13 @@ pub(super) fn usage_is_exact(
         let sum = VolumeName::parse(&name).ok().and_then(|name| volumes.remove(&name));
         let sum = sum.unwrap_or_default();
         if (sum.usage, sum.granted) != (row.usage, row.granted) {
-            found.push(format!("the volume {name} has {row:?}, but its buckets have {sum:?}"));
+            found.push(format!("volume {name} records {row:?}, but its buckets total {sum:?}"));
         }
         Ok(())
     })?;
     let missing = volumes.iter().filter(|(_, sum)| **sum != VolumeUsageRow::default());
     found.extend(missing.map(|(name, sum)| {
-        format!("the volume {name} has no usage row, but its buckets have {sum:?}")
+        format!("volume {name} has no usage row, but its buckets total {sum:?}")
     }));
 
     let mut counted: BTreeMap<u64, Usage> = BTreeMap::new();
@@ -126,7 +125,7 @@ pub(super) fn usage_is_exact(
                 bucket.id, row.usage
             )),
             Some(row) if row.volume != bucket.volume => {
-                found.push(format!("the usage of {} belongs to another volume", bucket.id))
+                found.push(format!("the usage row for {} references the wrong volume", bucket.id))
             }
             None if is_complete => found.push(format!("the usage of {} is unknown", bucket.id)),
             Some(_) | None => {}

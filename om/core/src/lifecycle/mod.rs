@@ -54,8 +54,8 @@ pub struct CompletedScan {
     /// Index of the log entry that set the rules for this scan.
     pub rules: LogIndex,
     pub began: Timestamp,
-    /// Whether the scan found nothing due. If it found something, the bucket must be scanned again:
-    /// a delete marker becomes due once all older versions of its key have expired.
+    /// Whether the scan found no due actions. Otherwise the bucket must be rescanned, because
+    /// expiring a key's last older version makes its delete marker eligible for removal.
     pub found_nothing: bool,
 }
 
@@ -88,7 +88,7 @@ impl Cursor {
 #[derive(Debug, Clone, Copy)]
 pub struct Bounds {
     pub rows: usize,
-    /// Maximum number of due versions and uploads.
+    /// Maximum number of due versions and uploads to collect per step.
     pub due: usize,
 }
 
@@ -109,7 +109,7 @@ impl Step {
     }
 }
 
-/// A version that is due to move to another storage class.
+/// A version that is due for a storage class transition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DueMove {
     pub key: ObjectKey,
@@ -125,7 +125,7 @@ pub struct DueMove {
 }
 
 impl DueMove {
-    /// Returns the planned move. `replication` is the replication of the new storage class.
+    /// Returns the planned move. `replication` is the target storage class's replication config.
     pub fn to(self, replication: Replication) -> VersionMove {
         let Self { key, sequence, place, class, tags, .. } = self;
         VersionMove { key, sequence, place, class, replication, tags }
@@ -214,8 +214,8 @@ impl BucketScan<'_> {
                         tags,
                     )?);
                 }
-                // A lock does not protect the storage class, so locked versions can move.
-                // Directories have no bytes to move.
+                // Object Lock does not prevent storage class transitions. Directories have no data
+                // to transition.
                 LifecycleAction::Move(class) if !self.is_directory(key) => {
                     let row = tables::decode(value, KEYS.name)?;
                     step.moves.push(self.due_move(
@@ -386,7 +386,7 @@ impl BucketScan<'_> {
         Ok(())
     }
 
-    /// Returns the planned expiration of a delete marker without older versions, if it is due.
+    /// Plans the removal of a delete marker that has no older versions, if the removal is due.
     fn lone_marker(&self, stack: &mut Stack) -> Result<Option<PlannedExpiration>, StorageFault> {
         let Some(marker) = stack.marker.take() else { return Ok(None) };
         let current = Current::LoneMarker { key: &stack.key, modified: marker.modified };
@@ -444,11 +444,11 @@ pub fn properties<'a>(
     }
 }
 
-/// Versions of one key that the scan has read so far.
+/// Scan state for a single key's versions.
 #[derive(Debug, Default)]
 struct Stack {
     key: String,
-    /// Number of noncurrent objects newer than the next row.
+    /// Number of noncurrent versions, excluding delete markers, that are newer than the next row.
     newer: u32,
     /// Delete marker that is the newest version of the key. `None` once the scan has found an older
     /// version.
@@ -470,7 +470,7 @@ impl Stack {
 /// Maximum number of noncurrent versions that a rule can keep.
 const MAX_NEWER: u32 = 100;
 
-/// Ranges of object keys or row keys that the rules apply to.
+/// Object key or row key ranges covered by the lifecycle rules.
 #[derive(Debug)]
 struct KeyRanges {
     /// Sorted key prefixes, one per range.

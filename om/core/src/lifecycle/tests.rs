@@ -478,7 +478,7 @@ fn a_directory_expires_when_it_is_empty() {
     let bucket = om.apply(create).expect("a new bucket").id;
     write_all(&mut om, bucket, &["a/b/1", "a/b/2", "keep/1"]);
     om.set_lifecycle(bucket, [expiring("a/", 1)]);
-    // Each step reads one row, so the scan also continues in the middle of a directory.
+    // With one row per step, the scan has to resume in the middle of a directory.
     let bounds = Bounds { rows: 1, due: 1000 };
     let expired = [0, 1, 2, 3].map(|_| live(&mut om, bucket, after_days(1), bounds).current);
     assert_eq!(expired, [2, 1, 1, 0]);

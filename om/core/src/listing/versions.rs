@@ -337,7 +337,7 @@ mod tests {
         };
         let expected = behind(&om, newest);
         om.delete_version(bucket, "a", newest).expect("it is not locked");
-        // The next older version has become the current one.
+        // The previous version is now current.
         assert_eq!(
             behind(&om, newest),
             expected

@@ -142,8 +142,8 @@ fn is_path(key: &str) -> bool {
     path.split('/').all(|name| !matches!(name, "" | "." | ".."))
 }
 
-/// Checks whether an object of this size can be stored under the key. Directories may be missing,
-/// because [`place`] creates them.
+/// Checks whether an object of this size can be stored under the key. Parent directories need not
+/// exist, because [`place`] creates them.
 pub fn check(
     tables: &dyn ReadTables,
     bucket: BucketId,
@@ -271,8 +271,8 @@ pub(crate) fn place(
 
 /// Builds the row for an implicitly created parent directory.
 ///
-/// The directory gets one of the ids that [`ReserveIds`] would return for this log entry. The entry
-/// writes an object and reserves no ids, so these ids are unused.
+/// Takes the directory's id from the range that [`ReserveIds`] would return for this log entry.
+/// That range is free, because the entry is a write and not a reservation.
 fn new_directory(
     tables: &dyn ReadTables,
     bucket: &BucketRow,

@@ -167,8 +167,8 @@ impl TreeWalk<'_> {
     }
 }
 
-/// Returns the name at a position, unless the position is outside this directory or in one of its
-/// subdirectories.
+/// Returns the entry name for a scan position, or `None` unless the position is directly inside
+/// `directory`.
 fn name_within<'k>(directory: &[u8], position: &'k [u8]) -> Option<&'k [u8]> {
     let name = position.strip_prefix(directory)?;
     let slash = name.iter().position(|byte| *byte == b'/');

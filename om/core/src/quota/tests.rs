@@ -108,7 +108,7 @@ fn every_version_counts_but_no_delete_marker() {
     let refused = om.commit(session, "cat", [(3, 1)]);
     let why = exceeded(QuotaUnit::Objects, 2, 2, 1);
     assert_eq!(refused, Err(CommitKeyRejected::QuotaExceeded(why)));
-    // Writes to a suspended bucket replace the null version.
+    // While versioning is suspended, writes replace the null version.
     om.set_versioning(bucket, VersioningStatus::Suspended);
     let quota = Quota { bytes: None, objects: Some(3) };
     om.apply(SetBucketQuota { bucket, quota }).expect("it exists");
@@ -192,7 +192,7 @@ fn a_copy_counts_although_it_shares_the_bytes_and_a_rename_does_not() {
     assert_eq!(om.apply(copy), Err(CopyKeyRejected::QuotaExceeded(why)));
     om.apply(rename(&om, bucket, "cat", "dog")).expect("nothing is added");
     assert_eq!(usage(&om, bucket), (10, 1));
-    // With versioning, the old name keeps its version.
+    // In a versioned bucket, the renamed version also remains under the old key.
     om.set_versioning(bucket, VersioningStatus::Enabled);
     om.write(bucket, "new", [(2, 5)]);
     let why = exceeded(QuotaUnit::Bytes, 15, 15, 5);

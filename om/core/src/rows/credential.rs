@@ -55,8 +55,8 @@ pub struct Delegation {
     pub ends: Timestamp,
 }
 
-/// An identity within an account. It is valid only as long as its name refers to the same user or
-/// role.
+/// An IAM user or role. The reference becomes invalid if the name no longer resolves to the same
+/// identity.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Principal {
     #[n(0)]
@@ -84,7 +84,8 @@ pub struct CredentialRow {
     pub sealed: Vec<u8>,
     #[n(3)]
     pub secret_version: u64,
-    /// Digest of the session token that every request signed with this credential must contain.
+    /// Digest of the session token. Every request signed with this credential must include the
+    /// token.
     #[n(4)]
     pub token: TokenDigest,
     #[n(5)]
@@ -103,8 +104,8 @@ pub struct CredentialRow {
     /// ARN of the identity provider.
     #[n(10)]
     pub provider: Option<String>,
-    /// Access key that signed the request for this credential. Set only if the credential is
-    /// invalidated when that key is revoked.
+    /// Access key used to request this credential. Set only if revoking that key also invalidates
+    /// the credential.
     #[n(11)]
     pub parent: Option<AccessKeyId>,
     #[n(12)]

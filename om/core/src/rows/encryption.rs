@@ -80,7 +80,7 @@ pub enum SessionEncryption {
     /// Per-part salt. The remaining settings are in the upload row.
     #[n(1)]
     Part(#[n(0)] Salt),
-    /// Salt for appended data. The remaining settings are in the object row.
+    /// Salt for appended data. The other encryption parameters come from the object row.
     #[n(2)]
     Append {
         #[n(0)]
@@ -100,7 +100,7 @@ pub enum KmsKeyState {
     Disabled,
 }
 
-/// A key of the built-in KMS. The latest version encrypts new data keys. Older versions still
+/// A key in the built-in KMS. The latest version encrypts new data keys. Older versions still
 /// decrypt the data keys that they encrypted.
 ///
 /// ```text
@@ -133,7 +133,7 @@ impl KmsKeyRow {
         self.versions.get(at)
     }
 
-    /// Returns the number of the version that encrypts new data keys.
+    /// Returns the key version used to encrypt new data keys.
     pub fn latest(&self) -> u32 {
         u32::try_from(self.versions.len()).unwrap_or(u32::MAX)
     }

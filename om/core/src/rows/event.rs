@@ -16,7 +16,7 @@ pub struct Origin {
     pub user: Option<UserId>,
     #[n(1)]
     pub source: Option<IpAddr>,
-    /// Request id that the client received.
+    /// Request id returned to the client.
     #[n(2)]
     pub request: RequestId,
     #[n(3)]
@@ -95,7 +95,7 @@ pub struct EventRow {
     pub bucket: BucketPath,
     #[n(2)]
     pub owner: UserId,
-    /// Id of the notification configuration, as the bucket's owner set it.
+    /// Notification configuration id chosen by the bucket owner.
     #[n(3)]
     pub configuration: String,
     /// `None` for a test event.

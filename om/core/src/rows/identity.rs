@@ -93,12 +93,12 @@ impl AccessKeyRow {
     }
 }
 
-/// Source of an access key that was not generated at a user's request.
+/// Origin of a provisioned access key, as opposed to one generated at a user's request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub enum AccessKeySource {
-    /// The cluster configuration. If a later configuration contains another access key for the
-    /// user, that key replaces this one.
+    /// The key comes from the cluster configuration, and is replaced if the configuration later
+    /// specifies a different key for the user.
     #[n(0)]
     Configuration,
 }

@@ -21,14 +21,14 @@ impl Sequence {
     /// Number of sequence numbers per log entry. The largest entries delete 1,000 keys, and each
     /// key needs one.
     ///
-    /// Commands ignore list items beyond this limit. Leaders of this release never propose that
-    /// many, but leaders of another release might.
+    /// Commands ignore list items beyond this limit. This release never proposes that many, but a
+    /// leader running a different release might.
     pub(crate) const PER_ENTRY: u64 = 1024;
 
     pub(crate) fn new(log: LogIndex, ordinal: u64) -> Self {
         // Commands limit the ordinal to this range. A higher one would produce a sequence number
         // that belongs to the next entry.
-        assert!(ordinal < Self::PER_ENTRY, "an entry writes at most 1,024 versions");
+        assert!(ordinal < Self::PER_ENTRY, "a log entry can write at most 1,024 versions");
         // Reaching this index would take 2^54 log entries. After that, sequence numbers would wrap
         // around, and new versions would be listed as the oldest.
         assert!(log.0 <= u64::MAX / Self::PER_ENTRY, "sequence numbers exhausted at {log}");
@@ -153,8 +153,8 @@ pub struct KeyBody {
     /// Ozone native ACL. `None` is equivalent to an empty ACL.
     #[n(6)]
     pub native_acl: Option<NativeAcl>,
-    /// Length in bytes of the longest path that has ever existed below this directory. A rename
-    /// uses it to keep all keys within the limit. `None` for files, for directories that never had
+    /// Length in bytes of the longest path that has ever existed below this directory. Renames use
+    /// it to enforce the key length limit. `None` for files, for directories that never had
     /// contents, and in flat buckets.
     #[n(7)]
     pub longest_below: Option<u16>,
@@ -166,8 +166,8 @@ pub struct KeyBody {
 /// KEYS      bucket id be64 · key                     → KeyRow
 /// KEYS      bucket id be64 · parent id be64 · name   → KeyRow, in file system buckets
 /// ```
-/// The head comes first, so a listing can decode it without reading the pieces. There may be
-/// thousands of them.
+/// The `head` field is encoded first, so listings can skip decoding the pieces, which may number in
+/// the thousands.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct KeyRow {
     #[n(0)]
@@ -177,7 +177,7 @@ pub struct KeyRow {
 }
 
 impl KeyRow {
-    /// Decodes the head and skips the body.
+    /// Decodes only the `head` field, skipping the body.
     pub(crate) fn decode_head(value: &[u8]) -> Result<KeyHead, StorageFault> {
         let mut decoder = Decoder::new(value);
         Self::decode_head_at(&mut decoder).map_err(|error| malformed(KEYS, &error.to_string()))
@@ -193,7 +193,7 @@ impl KeyRow {
         decode(&mut Decoder::new(value)).map_err(|error| malformed(KEYS, &error.to_string()))
     }
 
-    /// Decodes the head and the tags, which lifecycle rules need, and skips the pieces.
+    /// Decodes only the `KeyHead` and the tags for lifecycle evaluation, skipping the pieces.
     pub(crate) fn decode_head_and_tags(
         value: &[u8],
     ) -> Result<(KeyHead, Vec<(String, String)>), StorageFault> {

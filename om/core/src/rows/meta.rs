@@ -10,17 +10,19 @@ pub(crate) const SEAL_CHECK: &[u8] = b"seal check";
 pub(crate) const LOGS_CHANGED: &[u8] = b"access logs changed";
 /// Time most recently recorded by the leader.
 pub(crate) const RECORDED_TIME: &[u8] = b"recorded time";
-/// Lower bound on the start time of default retention periods. It advances whenever such a period
-/// starts at a later time, and is reset to the recorded time whenever the leader records its time.
+/// High-water mark of the timestamps used to start default retention periods. It stops a leader
+/// with a slow clock from shortening locks. Each `RecordTime` command resets it to the leader's
+/// trusted time.
 pub(crate) const LOCK_CLOCK: &[u8] = b"lock clock";
-/// Exists if the usage of every bucket is known. It is set once the buckets that were created by
-/// earlier releases have been counted ([`CountUsage`](crate::CountUsage)).
+/// Flag indicating that every bucket's usage is known. Set once [`CountUsage`](crate::CountUsage)
+/// has backfilled the buckets created by earlier releases.
 pub(crate) const USAGE_COUNTED: &[u8] = b"usage counted";
 /// Id of the first bucket that has not been counted yet. Exists only during the initial usage
 /// backfill.
 pub(crate) const NEXT_UNCOUNTED: &[u8] = b"next uncounted bucket";
 
-/// A time that a leader considered correct, and the reading of its monotonic clock at that moment.
+/// A wall-clock time trusted by a leader, paired with the leader's monotonic clock reading at that
+/// moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 pub struct RecordedTime {
     #[n(0)]

@@ -35,7 +35,7 @@ pub use identity::{AccessKeyRow, AccessKeySource, RevokedKeyRow, UserRow};
 pub use key::{KeyBody, KeyHead, KeyRow, ObjectProperties, PartEntry, Piece, Sequence};
 pub use meta::{RecordedTime, SealCheck};
 pub use native_acl::{NativeAcl, NativeEntry, NativeGrantee, NativeRights, NativeScope};
-/// Types that rows share with requests and replies.
+/// Types shared by rows, requests and replies.
 pub use om_types::{
     AccessKeyId, BucketLayout, KeyCheck, KmsEncryption, KmsKeyId, NamedPolicy, ObjectAttributes,
     ObjectChecksum, Quota, SystemHeader, Usage, UserId, Versioning,
@@ -118,7 +118,7 @@ pub(crate) fn prefix_end(prefix: &[u8]) -> Option<Vec<u8>> {
     Some(end)
 }
 
-/// Reports a malformed key or value, which this crate would never have written.
+/// Returns the fault for a corrupt row key or value.
 pub(crate) fn malformed(table: Table, what: &str) -> StorageFault {
     StorageFault(format!("table {}: {what}", table.name))
 }

@@ -7,7 +7,7 @@ use types::{BlockId, LogIndex, Timestamp};
 use super::{be64, malformed};
 use crate::tables::DELETED;
 
-/// Blocks that one log entry freed.
+/// Blocks freed by a single log entry.
 ///
 /// ```text
 /// DELETED     time be64 · log index be64 · ordinal be32   → ReclaimRow

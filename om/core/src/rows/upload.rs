@@ -81,13 +81,12 @@ pub struct PartRow {
     /// Salt of the part's stream, if the upload is encrypted.
     #[n(6)]
     pub salt: Option<Salt>,
-    /// Range that the part was copied from. Set only if the checksum of the whole source object is
-    /// known.
+    /// Source range of a copied part. Set only if the source's full-object checksum is known.
     #[n(7)]
     pub range_of: Option<Box<RangeSource>>,
 }
 
-/// Result of a completed upload. A client that retries the completion gets the same reply.
+/// Cached result of a completed upload, returned if the client retries the completion.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct CompletedRow {
     #[n(0)]

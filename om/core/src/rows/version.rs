@@ -80,7 +80,7 @@ impl VersionRow {
         }
     }
 
-    /// Decodes the head and skips the body. A delete marker has no body.
+    /// Decodes only the `head` field, skipping the body. A delete marker has no body.
     pub(crate) fn decode_head(value: &[u8]) -> Result<VersionHead, StorageFault> {
         let object = |decoder: &mut Decoder<'_>| {
             KeyRow::decode_head_at(decoder).map(|head| (head, Vec::new()))
@@ -88,7 +88,7 @@ impl VersionRow {
         Self::decode_part(value, object).map(|(head, _)| head)
     }
 
-    /// Decodes the head and the tags, and skips everything else. A delete marker has no tags.
+    /// Decodes only the `VersionHead` and the tags. A delete marker has no tags.
     pub(crate) fn decode_head_and_tags(
         value: &[u8],
     ) -> Result<(VersionHead, Vec<(String, String)>), StorageFault> {

@@ -1,4 +1,4 @@
-//! Volume, quota and usage commands and rows.
+//! Commands and rows for volumes, quotas and usage.
 
 use om_types::{QuotaExceeded, QuotaScope, QuotaUnit};
 

@@ -37,7 +37,7 @@ pub(super) fn commands() -> Vec<Command> {
     ]
 }
 
-/// Returns a copy of a commit that requires a parent directory. `None` for other commands.
+/// Clones the command if it is a commit that requires a parent directory. Returns `None` otherwise.
 pub(super) fn with_parent(command: &Command) -> Option<Command> {
     let mut command = command.clone();
     let Command::CommitKey(commit) = &mut command else { return None };

@@ -1,4 +1,4 @@
-//! Commands that change identities, and their rows.
+//! IAM commands and rows.
 
 use bucket_config::PublicAccessBlock;
 use om_core::iam::{ChangeIam, Holder, IamChange, NewEntity, Renaming, Tagged};

@@ -22,7 +22,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use types::{BucketId, LogIndex, Timestamp, VersionId};
 
-/// The real namespace. It encodes and decodes each command, as the log does.
+/// The implementation under test. Each command is round-tripped through its log encoding.
 pub(crate) struct Real {
     pub(crate) tables: MemoryTables,
     log: u64,
@@ -66,7 +66,7 @@ impl Real {
         items
     }
 
-    /// Returns the current time, which advances with the log.
+    /// Returns the simulated time, which advances with each log entry.
     pub(crate) fn now(&self) -> Timestamp {
         Timestamp(1_000 * (self.log + 1))
     }

@@ -95,7 +95,7 @@ pub(crate) struct Model {
     versioning: BTreeMap<BucketId, VersioningStatus>,
     pub(crate) uploads: BTreeMap<UploadAt, BTreeMap<u16, Part>>,
     pub(crate) reclaimed: BTreeSet<u64>,
-    /// Uploads of deleted buckets that have not been freed yet.
+    /// Not-yet-purged uploads from deleted buckets.
     ending: BTreeMap<UploadAt, BTreeMap<u16, Part>>,
     sessions: BTreeMap<ObjectId, (BucketId, Vec<u64>)>,
     /// All sessions and uploads in creation order, including ended ones.
@@ -112,8 +112,8 @@ fn block(local: u64) -> BlockId {
     BlockId { container: ContainerId(1), local }
 }
 
-/// Returns the same encryption for all objects. The model does not use keys. It only records which
-/// writes are encrypted.
+/// Returns fixed encryption settings. The model ignores key material and tracks only which writes
+/// are encrypted.
 fn encryption() -> Encryption {
     Encryption {
         scheme: Scheme::Store(SealedKey { version: 0, bytes: vec![1] }),
@@ -138,7 +138,7 @@ fn tag(n: u64) -> ETag {
     ETag::whole(Md5((u128::from(n) << 1).to_be_bytes()))
 }
 
-/// Returns an element counted from the end: slot 0 is the latest one.
+/// Indexes from the end, so slot 0 is the most recent element.
 fn recent<T: Clone>(all: &[T], slot: usize) -> Option<T> {
     all.len().checked_sub(slot + 1).map(|at| all[at].clone())
 }

@@ -34,7 +34,7 @@ pub(crate) enum Op {
         reverse: bool,
         condition: Condition,
     },
-    /// Commits the blocks of another session.
+    /// Attempts to commit blocks that belong to another session.
     CommitForeign {
         session: usize,
         other: usize,
@@ -48,8 +48,8 @@ pub(crate) enum Op {
     DeleteAll {
         bucket: usize,
     },
-    /// Deletes a version of a key, counted from the newest (0). If the key has no such version, the
-    /// command contains an id that does not exist.
+    /// Deletes a key's nth version, where 0 is the newest. If there is no such version, the command
+    /// uses a nonexistent version id.
     DeleteVersion {
         bucket: usize,
         key: usize,

@@ -76,8 +76,8 @@ fn context_value(text: &str) -> ContextValue<'_> {
     }
 }
 
-/// Parses one of the times that the tables use. The seconds were computed independently of the code
-/// under test.
+/// Converts a timestamp used in the test tables. The epoch seconds were computed independently of
+/// the code under test.
 fn seconds(text: &str) -> Timestamp {
     let (day, clock) = text.trim_end_matches('Z').split_once('T').expect("date and time");
     let midnight = match day {
@@ -164,7 +164,7 @@ pub(crate) fn with_request<T>(
     with_request_from("s3v", caller, action_word, resource, properties, question)
 }
 
-/// Builds the request of a caller whose own volume is `home`.
+/// Builds a request from a caller whose default volume is `home`.
 pub(crate) fn with_request_from<T>(
     home: &str,
     caller: &Caller,

@@ -4,7 +4,7 @@ use om_policy::PolicyKind;
 
 use crate::requests;
 
-/// One line of a table: the request, the expected result and the reason.
+/// A table-driven test case: the request, the expected result and the reason.
 #[derive(Debug)]
 pub(crate) struct Row<'a> {
     pub(crate) line: usize,

@@ -51,8 +51,8 @@ impl Change for AddTokenKey {
             delete::<TokenKeyRow>(tables, *id);
         }
         let mut counters = Counters::read(tables)?;
-        // Ids come from this counter, which only grows. Processes sign tokens with the newest key,
-        // which is the one with the highest id.
+        // Key ids must increase monotonically, because signers treat the highest id as the newest
+        // key.
         assert!(
             self.after < Some(counters.token_key),
             "the key {} is older than {:?}",

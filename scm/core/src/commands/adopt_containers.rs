@@ -29,7 +29,7 @@ pub struct LostContainer {
 }
 
 impl Change for AdoptContainers {
-    /// Number of containers that had no row.
+    /// Number of previously unknown containers that were adopted.
     type Outcome = u32;
 
     fn apply(self, tables: &mut dyn WriteTables) -> Result<u32, StorageFault> {
@@ -45,7 +45,8 @@ impl Change for AdoptContainers {
                 counters.container = container.0 + SkipIds::MIN;
             }
             let row = ContainerRow {
-                // The row of the pipeline was lost too, so the datanodes close their replicas.
+                // The pipeline's row was lost too, so each datanode closes its replica
+                // unilaterally.
                 phase: ContainerPhase::QuasiClosed,
                 replication: self.replication,
                 pipeline: LOST_PIPELINE,
@@ -66,9 +67,9 @@ impl Change for AdoptContainers {
     }
 }
 
-/// Returns whether a lost log entry may have created this container, which has no row. The id can
-/// be above the counter, because each new leader skips a random number of ids. A much higher id is
-/// from another cluster.
+/// Returns whether this unknown container could have been created by a lost log entry. Such an id
+/// may exceed the counter, because each new leader skips a random number of ids, but a much higher
+/// id must come from another cluster.
 pub(crate) fn may_be_lost(container: ContainerId, counters: &Counters) -> bool {
     const MAX_AHEAD: u64 = SkipIds::MIN << 10;
     container.0 < counters.container.saturating_add(MAX_AHEAD)

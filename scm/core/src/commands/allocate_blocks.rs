@@ -93,7 +93,7 @@ fn more_of(
         return Ok(None);
     };
     let first = row.next_local;
-    // The entry that created the container leased its first block.
+    // A container's first block is always leased by the log entry that creates the container.
     assert!(first > FIRST_LOCAL, "{container} has leased no blocks");
     row.next_local += u64::from(count);
     put(tables, container, &row);

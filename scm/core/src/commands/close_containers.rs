@@ -16,7 +16,7 @@ pub struct CloseContainers {
 }
 
 impl Change for CloseContainers {
-    /// Number of containers that were open.
+    /// Number of containers that transitioned from open to closing.
     type Outcome = u32;
 
     fn apply(self, tables: &mut dyn WriteTables) -> Result<u32, StorageFault> {

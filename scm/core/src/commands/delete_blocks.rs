@@ -9,8 +9,8 @@ use types::{BlockId, ContainerId};
 use super::Change;
 use crate::rows::{ContainerPhase, ContainerRow, Counters, DeletionRow, get, insert};
 
-/// Maximum number of blocks in one deletion, which is one command to a datanode. It is large enough
-/// to amortize the datanode's sync and small enough for a heartbeat reply.
+/// Maximum number of blocks per datanode deletion command: large enough to amortize the datanode's
+/// fsync, and small enough to fit in a heartbeat reply.
 pub const BLOCKS_PER_DELETION: usize = 1000;
 
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]

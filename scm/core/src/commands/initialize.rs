@@ -1,4 +1,4 @@
-//! Initializes the cluster. This is its first log entry.
+//! Initializes the cluster. This is the first command in a new cluster's log.
 
 use minicbor::{Decode, Encode};
 use tables::{StorageFault, WriteTables};

@@ -27,7 +27,7 @@ pub struct RegisterDatanode {
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, thiserror::Error)]
 pub enum RegisterRejected {
     #[n(0)]
-    #[error("this cluster never assigned the datanode id")]
+    #[error("the datanode id was not assigned by this cluster")]
     UnknownId,
 }
 
@@ -73,7 +73,8 @@ impl RegisterDatanode {
         );
         let (id, registered) = match known {
             Some((id, row)) => {
-                // Otherwise, another datanode could get the same id.
+                // The id must be below the counter, or it could later be assigned to another
+                // datanode.
                 assert!(id.0 < counters.datanode, "{id} has a row but was never assigned");
                 (id, row.registered)
             }

@@ -34,7 +34,7 @@ impl Change for RemovePipeline {
             let mut row = get::<ContainerRow>(tables, container)?.ok_or_else(|| {
                 StorageFault(format!("{container} is in the index but has no row"))
             })?;
-            // The entry that creates a container also adds it to the index of its pipeline.
+            // The log entry that creates a container also adds it to its pipeline's index.
             assert_eq!(row.pipeline, self.pipeline, "{container} is in the wrong index");
             // A container that is already closed stays closed, even if the index still lists it.
             if row.is_unfinished() {

@@ -12,8 +12,8 @@ use crate::rows::{ContainerRow, Counters, PipelineRow, all, get, put, unfinished
 /// had confirmed as synced. The OM and the datanodes still use the ids from the lost entries. If
 /// another object got the same block, deleting one object would destroy the other.
 ///
-/// Nothing in the remaining log shows such a loss, so every new leader proposes this command before
-/// it assigns ids.
+/// A lost log tail cannot be detected from the surviving entries, so every new leader proposes this
+/// command before assigning ids.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 pub struct SkipIds {
     #[n(0)]
@@ -21,8 +21,8 @@ pub struct SkipIds {
 }
 
 impl SkipIds {
-    /// Minimum number of ids to skip. The lost entries cannot have assigned this many ids of one
-    /// kind, and there are enough ids for more than a billion leader changes.
+    /// Minimum number of ids to skip. This exceeds what any lost log tail could have assigned, yet
+    /// leaves enough id space for over a billion leader changes.
     pub const MIN: u64 = 1 << 30;
 
     /// Chooses how many ids to skip: at least [`Self::MIN`], and less than twice as many. The

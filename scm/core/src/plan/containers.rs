@@ -1,5 +1,5 @@
-//! Plans which containers to close because they are full, which ones to record as closed, and which
-//! empty ones to drop.
+//! Plans container state transitions: closing full containers, recording completed closes, and
+//! dropping empty containers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,15 +14,15 @@ use crate::rows::{ContainerPhase, ContainerRow, ScanControl, for_each_row};
 pub struct ContainerPolicy {
     /// Size in bytes at which a container is full. No more blocks are leased from it.
     pub full_at: u64,
-    /// Time between a container filling up and being closed, during which clients can finish
-    /// writing to blocks that have already been leased.
+    /// Grace period before a full container is closed, so that clients can finish writing blocks
+    /// that are already leased.
     pub close_full_after: Millis,
     /// Size in bytes at which a container is closed immediately.
     pub overfull_at: u64,
     /// Minimum growth, in bytes, before a container's size is persisted again.
     pub note_every: u64,
-    /// How long the leader waits for a dead member. After that, it assumes that only the other
-    /// members have replicas.
+    /// How long the leader waits for a dead pipeline member before assuming that only the surviving
+    /// members hold replicas.
     pub quasi_close_after: Millis,
     /// Maximum number of rows to change in one pass.
     pub per_pass: usize,
@@ -107,10 +107,9 @@ fn must_close(
 ) -> bool {
     let used = most_used(replicas);
     let has_drained = used >= policy.full_at && full.note(id, now) >= policy.close_full_after;
-    // A replica accepts no more writes if its datanode closed it without the log, or if it may lack
-    // blocks. Each new block in the container would then have only two copies, so close the
-    // container and write to new ones instead. Damaged blocks alone do not require closing the
-    // container, because they can be repaired while it is open.
+    // Quasi-closed and unhealthy replicas reject writes. Each new block in the container would then
+    // have only two copies, so close the container and write to new ones instead. Damaged blocks
+    // alone do not require closing the container, because they can be repaired while it is open.
     let is_broken = replicas.iter().any(|(_, replica)| replica.phase != ReplicaPhase::Open);
     has_drained || used >= policy.overfull_at || is_broken
 }
@@ -147,7 +146,7 @@ fn plan_quasi_closed(
     policy: ContainerPolicy,
     plan: &mut ContainerPlan,
 ) {
-    // If any replica did get closed through the log, it contains every acknowledged write.
+    // A replica that was closed through the pipeline's Raft log contains every acknowledged write.
     if let Some((_, replica)) =
         replicas.iter().find(|(_, replica)| replica.phase == ReplicaPhase::Closed)
     {

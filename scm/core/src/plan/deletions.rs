@@ -79,9 +79,9 @@ pub struct DeletionPlan {
     pub has_more: bool,
 }
 
-/// Reads the next rows, creates commands for them, and returns which deletions are finished.
-/// `copying` lists the containers that are being copied to another datanode. Their deletions stay
-/// open, because the new replica may still contain the blocks.
+/// Scans the next batch of deletions, generates datanode commands for them, and returns the
+/// finished deletions. `copying` lists containers that are being copied to another datanode. Their
+/// deletions stay pending, because the new replica may still contain the blocks.
 pub fn plan_deletions(
     tables: &dyn ReadTables,
     view: &ClusterView,
@@ -174,8 +174,8 @@ fn plan_one(
             plan.ordered += 1;
         }
     }
-    // If a replica is missing, the deletion is not finished: the replica's replacement must still
-    // delete the blocks, and so must the replica itself if its datanode comes back.
+    // Keep the deletion pending while a replica is missing. Both the replacement and the missing
+    // replica, should its datanode return, must still delete the blocks.
     let is_settled = holders >= container.replication.copies()
         && owing == 0
         && !copying.contains(&row.container);

@@ -23,7 +23,7 @@ pub struct LeasePolicy {
     pub spread: u32,
 }
 
-/// How well a pipeline can handle writes.
+/// A pipeline's write availability.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Strength {
     /// All members are healthy and serve the pipeline.
@@ -33,7 +33,7 @@ pub enum Strength {
     Majority,
 }
 
-/// Returns how well the pipeline can handle writes, or `None` if writes would fail.
+/// Returns the pipeline's write availability, or `None` if writes would fail.
 pub fn writable(id: PipelineId, row: &PipelineRow, nodes: &Nodes) -> Option<Strength> {
     let serving = row.datanodes().filter(|datanode| {
         nodes.0.get(datanode).is_some_and(|node| node.health == Health::Healthy && node.serves(id))
@@ -86,8 +86,8 @@ pub fn plan_lease(
     chosen.rotate_left(start);
     let max = policy.spread.clamp(1, request.count.max(1)) as usize;
     let mut slots = Vec::new();
-    // Take one container from each pipeline before taking a second one. A lease that is too small
-    // for all containers then still covers as many pipelines as possible.
+    // Interleave containers across pipelines, so that even a small lease covers as many pipelines
+    // as possible.
     let by_pipeline = chosen
         .iter()
         .map(|id| slots_of(*id, tables, view, policy))
@@ -99,8 +99,8 @@ pub fn plan_lease(
     Ok(share(request.count, &slots))
 }
 
-/// Returns the open containers of a pipeline that have room, and adds new ones up to the configured
-/// number.
+/// Returns a pipeline's open containers that still have space, topped up with new containers to
+/// reach the configured count.
 fn slots_of(
     pipeline: PipelineId,
     tables: &dyn ReadTables,

@@ -13,8 +13,8 @@ const TURN: Millis = Millis(60_000);
 /// are included: a datanode sends only chunks that match their checksums, so a replica with some
 /// bad chunks can still serve the rest.
 ///
-/// Before any replica has been reported, the result contains the members of the pipeline that
-/// writes the container. A new leader can then answer readers immediately.
+/// Falls back to the container's pipeline members if no replica has been reported yet, so that a
+/// new leader can serve readers immediately.
 pub fn readable(
     id: ContainerId,
     row: &ContainerRow,

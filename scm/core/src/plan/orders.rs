@@ -1,6 +1,6 @@
 //! Commands that a datanode receives in heartbeat replies.
 //!
-//! They are derived from the rows and from the datanode's own last report, and repeated until a
+//! Commands are derived from the rows and from the datanode's own last report, and repeated until a
 //! report shows their effect. A new leader sends the same commands again.
 
 use tables::{ReadTables, StorageFault};

@@ -1,11 +1,11 @@
 //! Plans which pipelines to create, open, close and remove.
 //!
 //! - A three-member pipeline keeps working with two members. A degraded pipeline is therefore
-//!   closed only once another pipeline with all of its members is open. With three datanodes,
-//!   writes continue while one of them is down.
-//! - While a majority of its members is alive, a closing pipeline is kept until its containers are
-//!   closed through its log. A replica that its datanode closes without the log may lack
-//!   acknowledged writes.
+//!   closed only once a full-strength pipeline is open. With three datanodes, writes continue while
+//!   one of them is down.
+//! - While a majority of its members is alive, a closing pipeline is kept until its containers have
+//!   been closed through its Raft log, because a unilaterally closed replica may lack acknowledged
+//!   writes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,11 +24,11 @@ pub struct PipelinePolicy {
     pub per_datanode: u32,
     /// Time after which a new pipeline is closed if its members have not started it.
     pub create_within: Millis,
-    /// Time after which a member of an open pipeline counts as lost if it is alive but does not
-    /// serve the pipeline.
+    /// How long a live datanode may fail to serve an open pipeline it belongs to before the
+    /// pipeline treats it as lost.
     pub lost_after: Millis,
     /// How long the leader waits for dead members to return after a pipeline has lost its majority.
-    /// After that, it assumes that only the other members have replicas.
+    /// After that, it assumes that only the surviving members hold replicas.
     pub quasi_close_after: Millis,
 }
 
@@ -128,8 +128,8 @@ fn plan_allocated(
     (lost_one || waited >= policy.create_within).then_some(PipelineAction::Close(id))
 }
 
-/// Whether the member is healthy, and either keeps up with the pipeline or may still be starting
-/// it.
+/// Whether the member is healthy and is either caught up with the pipeline or possibly still
+/// initializing it.
 fn is_fit(id: PipelineId, member: DatanodeId, nodes: &Nodes, policy: &PipelinePolicy) -> bool {
     nodes.0.get(&member).is_some_and(|node| {
         let is_lagging = node.pipelines.get(&id).is_some_and(|service| service.is_lagging);
@@ -258,9 +258,8 @@ fn choose(candidates: &[(u32, DatanodeId, &Node)], copies: usize) -> Option<Vec<
     Some(chosen)
 }
 
-/// Moves the member that bootstraps the fewest pipelines to the front. The first member bootstraps
-/// the pipeline and is therefore likely to become its leader, so this balances leaders across
-/// datanodes.
+/// Puts the member that has bootstrapped the fewest pipelines first. The first member bootstraps
+/// the new pipeline and usually becomes its leader, so this balances leaders across datanodes.
 fn bootstrap_first(
     mut members: Vec<DatanodeId>,
     rows: &[(PipelineId, PipelineRow)],

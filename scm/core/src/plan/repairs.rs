@@ -25,8 +25,8 @@ pub struct RepairPolicy {
     pub copies_per_datanode: usize,
     /// Maximum number of repairs to start in one pass.
     pub per_pass: usize,
-    /// Time after which a repair that has had no effect is planned again. If a replica was being
-    /// repaired in place, the next plan is to create a copy on another datanode instead.
+    /// How long to wait for a repair to take effect before replanning it. A stalled in-place repair
+    /// is replaced by a copy to another datanode.
     pub give_up_after: Millis,
     /// Minimum free space that must remain on the target datanode after a copy.
     pub min_free: u64,
@@ -103,7 +103,7 @@ impl PendingRepairs {
     }
 }
 
-/// Counts of containers, replicas and blocks by their health, whether or not they can be repaired.
+/// Container, replica and block counts by health state, including unrepairable ones.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ReplicationSummary {
     pub containers: u64,
@@ -115,7 +115,7 @@ pub struct ReplicationSummary {
     pub partial_replicas: u64,
     /// Damaged blocks, summed over all replicas.
     pub damaged_blocks: u64,
-    /// Blocks that no replica can provide intact.
+    /// Blocks with no intact replica.
     pub lost_blocks: u64,
 }
 
@@ -139,7 +139,7 @@ pub struct RepairPlan {
     pub lost: Vec<LostContainer>,
 }
 
-/// Plans repairs up to the limits of the policy, and records them in `underway`.
+/// Plans repairs within the policy's limits and records them in `underway`.
 pub fn plan_repairs(
     tables: &dyn ReadTables,
     view: &ClusterView,
@@ -338,8 +338,8 @@ impl Planner<'_> {
         count
     }
 
-    /// Returns a surplus replica. Prefers an incomplete one, then one whose rack has another
-    /// replica, then one on the datanode with the most containers.
+    /// Picks a surplus replica to remove. Prefers incomplete replicas, then replicas that share a
+    /// rack, then the replica on the datanode with the most containers.
     fn removable(&self, id: ContainerId, health: &ReplicaHealth) -> Option<DatanodeId> {
         let replica = |datanode: DatanodeId| self.view.replica(id, datanode);
         let blocks = |datanode: DatanodeId| replica(datanode).map_or(0, |replica| replica.blocks);
@@ -383,8 +383,9 @@ impl Planner<'_> {
         }
     }
 
-    /// Returns a datanode that has no replica, has enough room and is not busy. Prefers a rack
-    /// without a replica, then the datanode with the fewest containers.
+    /// Picks a copy target: a datanode that has enough space, is not busy, and does not already
+    /// hold the container. Prefers a rack without a replica, then the datanode with the fewest
+    /// containers.
     fn target(
         &self,
         id: ContainerId,
@@ -474,8 +475,8 @@ pub fn sources(
     sources
 }
 
-/// Maximum number of replicas that one heartbeat reply tells a datanode to repair in place. The
-/// commands are repeated until reports show their effect.
+/// Maximum number of in-place repair commands per heartbeat reply. Commands are resent until a
+/// report shows that they took effect.
 const COMPLETIONS_A_REPLY: usize = 64;
 /// Interval at which heartbeat replies move on to the next batch of replicas when more than
 /// `COMPLETIONS_A_REPLY` need repair.

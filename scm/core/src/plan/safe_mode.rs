@@ -12,8 +12,7 @@ use crate::rows::{
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SafeModePolicy {
-    /// Fraction of the written containers that must have a reported replica, in hundredths of a
-    /// percent.
+    /// Fraction of written containers for which a replica must have been reported, in basis points.
     pub containers_per_10_000: u32,
     /// Number of datanodes that must have sent a full report.
     pub datanodes: u32,
@@ -54,8 +53,8 @@ pub fn awaited(
     if reported < wanted {
         missing.push(SafeModeCondition::Datanodes { reported, wanted });
     }
-    // Once every datanode has reported, waiting would reveal no more replicas. Missing ones are
-    // then a problem for the operator, not a reason to refuse writes.
+    // Once every datanode has reported, there is no point in waiting longer. Any replicas still
+    // missing need operator attention but should not block writes.
     let all_have_reported = !nodes.0.is_empty()
         && nodes.0.values().all(|node| node.reported_in_full || node.is_superseded);
     if !all_have_reported {

@@ -1,4 +1,5 @@
-//! A simulated cluster: rows that commands change, and a cluster view that receives reports.
+//! A simulated cluster, consisting of the replicated rows and a cluster view fed by simulated
+//! reports.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -238,12 +239,12 @@ impl World {
             .expect("something is open")
     }
 
-    /// Opens a container from which blocks are leased, but never written.
+    /// Opens a container and leases blocks from it without writing them.
     pub(crate) fn open_container(&mut self, pipeline: PipelineId) -> ContainerId {
         self.allocate(vec![SlotShare { slot: Slot::New(pipeline), count: 100 }])[0].container
     }
 
-    /// Opens a container with a block on every member.
+    /// Opens a container and writes one block to each replica.
     pub(crate) fn written_container(&mut self, pipeline: PipelineId) -> ContainerId {
         let container = self.open_container(pipeline);
         self.fill(container, 100);
@@ -317,7 +318,7 @@ impl World {
         self.set(datanode, container, Replica { damaged_blocks, ..known });
     }
 
-    /// Reports that no other replica can provide the blocks that this one lacks.
+    /// Reports this replica's missing blocks as unrecoverable.
     pub(crate) fn give_up_blocks(&mut self, datanode: u64, container: ContainerId) {
         let known = *self.view.replica(container, DatanodeId(datanode)).expect("held");
         self.set(datanode, container, Replica { lost_blocks: known.incomplete_blocks(), ..known });
@@ -328,7 +329,7 @@ impl World {
         self.send_heartbeat(DatanodeId(datanode), Scope::Everything);
     }
 
-    /// Reports that the open replica on every member has this size.
+    /// Reports the given size for each of the container's open replicas.
     pub(crate) fn fill(&mut self, container: ContainerId, used: u64) {
         for member in self.container(container).members {
             self.set(member.0, container, Replica { used, ..replica(ReplicaPhase::Open, 1) });

@@ -32,10 +32,9 @@ pub struct KeyPolicy {
     pub keep_for: Millis,
 }
 
-/// Maximum number of keys. If there are more, the oldest ones are removed, even if they have not
-/// been kept for long enough. Otherwise a cluster whose leader changes every hour would accumulate
-/// keys forever. Rotations are at least `activate_after` apart, so a key that is still used for
-/// signing is never removed.
+/// Maximum number of keys to retain. Beyond this limit, the oldest keys are removed early.
+/// Otherwise, a cluster whose leader changes every hour would accumulate keys forever. Rotations
+/// are at least `activate_after` apart, so the active signing key is never removed.
 const MAX_KEYS: usize = 16;
 
 impl KeyPolicy {

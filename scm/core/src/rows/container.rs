@@ -9,7 +9,7 @@ use super::{CONTAINERS, Key, PIPELINE_CONTAINERS, Row, malformed_key};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub enum ContainerPhase {
-    /// Block ids are leased from the container.
+    /// New block ids can be leased from the container.
     #[n(0)]
     Open,
     /// No more block ids are leased. The container's pipeline is told to close it.
@@ -23,7 +23,8 @@ pub enum ContainerPhase {
     /// reported, the replica with the most commits becomes authoritative.
     #[n(3)]
     QuasiClosed,
-    /// Emptied and removed. The row stays, so that a replica that is reported late is recognized.
+    /// Emptied and removed. The row is kept as a tombstone, so that late replica reports are
+    /// recognized.
     #[n(4)]
     Deleted,
 }
@@ -35,10 +36,10 @@ pub struct ContainerRow {
     pub phase: ContainerPhase,
     #[n(1)]
     pub replication: Replication,
-    /// Pipeline that writes, or wrote, to the container.
+    /// Pipeline that the container was created on.
     #[n(2)]
     pub pipeline: PipelineId,
-    /// Datanodes of that pipeline. Readers are sent to them before any replica has been reported.
+    /// The pipeline's datanodes. Reads are directed to them until a replica has been reported.
     #[n(3)]
     pub members: Vec<DatanodeId>,
     /// Next local id to lease. Increases monotonically.
@@ -59,8 +60,8 @@ pub struct ContainerRow {
 }
 
 impl ContainerPhase {
-    /// Whether a container may move from this phase to the next one. A container never reopens, and
-    /// it can be deleted only once it accepts no more writes.
+    /// Whether a container may move from this phase to `next`. A container never reopens, and it
+    /// can be deleted only once it accepts no more writes.
     fn leads_to(self, next: Self) -> bool {
         match self {
             Self::Open => matches!(next, Self::Closing | Self::Closed | Self::QuasiClosed),

@@ -14,8 +14,8 @@ pub enum PipelinePhase {
     Allocated,
     #[n(1)]
     Open,
-    /// Accepts no new containers, and its containers are being closed. After that, its row is
-    /// removed, and datanodes that still serve the pipeline are told to destroy it.
+    /// The pipeline accepts no new containers while its existing containers are closed. Its row is
+    /// then removed, and datanodes that still serve it are told to destroy it.
     #[n(2)]
     Closing,
 }

@@ -88,7 +88,7 @@ enum Answer {
     Nothing,
     Fields(&'static [&'static str]),
     Rows,
-    /// ACL entries.
+    /// A list of ACL entries.
     Entries,
 }
 
@@ -407,8 +407,8 @@ async fn send(
         .unwrap_or_else(|| Err(endpoint.strange(&answer).into()))
 }
 
-/// Checks a response. `None` means that it did not come from an admin listener: a page from some
-/// other server on this port must not be reported as "healthy" or "revoked".
+/// Parses a response, returning `None` if it did not come from an admin listener. This keeps a
+/// reply from an unrelated server from being mistaken for success.
 fn parse_answer(
     status: StatusCode,
     body: &[u8],

@@ -7,20 +7,20 @@ use web_client::{CertificateError, WebError};
 
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum EndpointError {
-    #[error("the endpoint {0} is not http://host:port or https://host:port")]
+    #[error("invalid endpoint {0}: expected http://host:port or https://host:port")]
     Malformed(String),
     #[error("{endpoint} speaks TLS: use --endpoint https://{authority}")]
     Tls { endpoint: String, authority: String },
     #[error("{endpoint} does not speak TLS: use --endpoint http://{authority}")]
     NoTls { endpoint: String, authority: String },
     #[error(
-        "{0} has a certificate from an unknown authority: add the authority's certificate with \
-         --ca-file FILE"
+        "{0} presented a certificate from an unknown authority: add the authority's certificate \
+         with --ca-file FILE"
     )]
     UnknownAuthority(String),
     #[error(
-        "{0} is not an admin listener but an S3 endpoint: the admin port is 19878 unless \
-         admin.addr overrides it"
+        "{0} is an S3 endpoint, not an admin listener: the admin port is 19878 unless admin.addr \
+         overrides it"
     )]
     S3(String),
     #[error(
@@ -140,21 +140,21 @@ mod tests {
                 404,
                 &[xml, id],
                 "<Error/>",
-                "http://h:1 is not an admin listener but an S3 endpoint: ",
+                "http://h:1 is an S3 endpoint, not an admin listener: ",
             ),
             (
                 "http://h:1",
                 400,
                 &[xml, id],
                 "<Error><Message>https</Message></Error>",
-                "http://h:1 is not an admin listener but an S3 endpoint: ",
+                "http://h:1 is an S3 endpoint, not an admin listener: ",
             ),
             (
                 "https://h:1",
                 200,
                 &[id],
                 "",
-                "https://h:1 is not an admin listener but an S3 endpoint: ",
+                "https://h:1 is an S3 endpoint, not an admin listener: ",
             ),
             (
                 "http://h:1",

@@ -18,7 +18,7 @@ pub(super) struct Call {
 pub enum CallError {
     #[error("reading {0}: {1}")]
     File(PathBuf, std::io::Error),
-    #[error("this command is only for a {0}")]
+    #[error("this command applies only to a {0}")]
     Kind(&'static str),
     #[error("a role needs --trust FILE, the policy that says who may assume it")]
     NoTrust,

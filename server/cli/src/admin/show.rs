@@ -14,7 +14,9 @@ pub(super) fn for_people(command: &AdminCommand, answer: &Value) -> String {
     match command {
         AdminCommand::Status => status(answer),
         AdminCommand::Om(OmCommand::Roles) | AdminCommand::Scm(ScmCommand::Roles) => roles(answer),
-        AdminCommand::Om(OmCommand::ConfirmClock) => "the clock is confirmed".to_owned(),
+        AdminCommand::Om(OmCommand::ConfirmClock) => {
+            "accepted the leader's current time as correct".to_owned()
+        }
         AdminCommand::Om(OmCommand::Transfer { .. })
         | AdminCommand::Scm(ScmCommand::Transfer { .. }) => "leadership was transferred".to_owned(),
         AdminCommand::Scm(ScmCommand::SafeMode { leave: false }) => safe_mode(answer),

@@ -15,10 +15,10 @@ pub enum HolderCommand {
     /// Create an identity
     Create {
         name: String,
-        /// Path, which begins and ends with / as in AWS IAM
+        /// IAM path; must begin and end with a slash
         #[arg(long)]
         path: Option<String>,
-        /// For a role: file with the trust policy, which says who may assume the role
+        /// Trust policy file, which controls who can assume the role (roles only)
         #[arg(long, value_name = "FILE")]
         trust: Option<PathBuf>,
     },
@@ -39,13 +39,13 @@ pub enum HolderCommand {
     },
     /// Delete an inline policy
     DeletePolicy { name: String, policy: String },
-    /// For a group: list its members
+    /// List a group's members (groups only)
     Members { name: String },
-    /// For a group: add a user
+    /// Add a user to a group (groups only)
     Add { name: String, user: String },
-    /// For a group: remove a user
+    /// Remove a user from a group (groups only)
     Remove { name: String, user: String },
-    /// For a role: replace the trust policy, which says who may assume the role
+    /// Replace the trust policy, which controls who can assume the role (roles only)
     Trust {
         name: String,
         #[arg(value_name = "FILE")]
@@ -65,7 +65,7 @@ pub enum PolicyCommand {
         #[arg(value_name = "FILE")]
         document: PathBuf,
     },
-    /// Add a new version, which takes effect immediately
+    /// Create a new policy version, which takes effect immediately
     Update {
         arn: String,
         #[arg(value_name = "FILE")]

@@ -57,7 +57,7 @@ pub enum Command {
     /// Generate man pages for all commands, for packaging
     #[command(hide = true)]
     ManPages {
-        /// Existing directory
+        /// Output directory, which must already exist
         folder: PathBuf,
     },
 }
@@ -166,7 +166,7 @@ pub enum FsCommand {
     },
     /// Show the size of a file, or of all files in a directory
     Du { address: String },
-    /// Show a file or directory
+    /// Show the metadata of a file or directory
     Stat { address: String },
 }
 
@@ -235,7 +235,8 @@ pub enum RepairTool {
         #[arg(long)]
         yes: bool,
     },
-    /// Prepare a new, empty disk to replace a lost one. Data that was only on the lost disk is gone
+    /// Initialize an empty replacement for a failed disk. Data stored only on the failed disk
+    /// cannot be recovered
     Disk {
         /// Directory named in `datanode.disks`, or `blocks` in the data directory
         #[arg(long, value_name = "DIR")]
@@ -409,7 +410,7 @@ pub enum SecretCommand {
     Create {
         /// User to create the secret for [default: you]
         user: Option<String>,
-        /// Create a second secret; the existing one works until it is revoked
+        /// Issue a second secret; the current secret stays valid until revoked
         #[arg(long)]
         rotate: bool,
     },
@@ -421,7 +422,7 @@ pub enum SecretCommand {
         /// File that contains the secret key [default: standard input]
         #[arg(long, value_name = "FILE")]
         secret_file: Option<PathBuf>,
-        /// Add a second secret; the existing one works until it is revoked
+        /// Add a second secret; the current secret stays valid until revoked
         #[arg(long)]
         rotate: bool,
     },
@@ -439,7 +440,7 @@ pub enum SecretCommand {
 pub enum AclCommand {
     /// List the entries of an ACL
     Get { object: String },
-    /// Add rights
+    /// Grant permissions
     Add {
         object: String,
         /// user|group|world|anonymous:NAME:RIGHTS[ACCESS|DEFAULT]; RIGHTS is any combination of the
@@ -447,7 +448,7 @@ pub enum AclCommand {
         #[arg(required = true)]
         entries: Vec<String>,
     },
-    /// Remove rights
+    /// Revoke permissions
     Remove {
         object: String,
         #[arg(required = true)]

@@ -11,7 +11,7 @@ fn bytes(text: &str) -> Result<Limit, String> {
     if text == "none" {
         return Ok(Limit(None));
     }
-    let size = Size::parse(text).ok_or("use a size such as 10GiB, or the word none")?;
+    let size = Size::parse(text).ok_or("expected a size such as 10GiB, or `none`")?;
     Ok(Limit(Some(size.0)))
 }
 
@@ -19,7 +19,9 @@ fn objects(text: &str) -> Result<Limit, String> {
     if text == "none" {
         return Ok(Limit(None));
     }
-    text.parse().map(|number| Limit(Some(number))).map_err(|_| "use a number, or none".to_owned())
+    text.parse()
+        .map(|number| Limit(Some(number)))
+        .map_err(|_| "expected a number or `none`".to_owned())
 }
 
 /// Requires at least one limit.
@@ -43,10 +45,10 @@ pub enum VolumeCommand {
         /// Account that owns the volume [default: you]
         #[arg(long, value_name = "ID")]
         owner: Option<String>,
-        /// Maximum total size of its buckets, such as 10TiB
+        /// Maximum total size of the volume's buckets, such as 10TiB
         #[arg(long, value_name = "SIZE", value_parser = bytes)]
         bytes: Option<Limit>,
-        /// Maximum number of objects in its buckets
+        /// Maximum total number of objects in the volume's buckets
         #[arg(long, value_name = "NUMBER", value_parser = objects)]
         objects: Option<Limit>,
     },

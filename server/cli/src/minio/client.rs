@@ -305,7 +305,7 @@ impl Client {
         let (access_key, secret_key) = (server.access_key.clone(), server.secret_key.clone());
         let host = Host { url, access_key, secret_key };
         match self.send(&host, Method::GET, "/", String::new()).await {
-            // Valid keys may lack permission to list buckets.
+            // The credentials may be valid but lack permission to list buckets.
             Err(ClientError::Refused { code, .. }) if code == "AccessDenied" => {}
             answer => answer.map(drop)?,
         }
@@ -461,15 +461,15 @@ fn listed_keys(listing: &[u8]) -> Result<Vec<String>, MalformedXml> {
     Ok(keys)
 }
 
-/// Replaces the statements that grant everyone access to this bucket or prefix.
+/// Replaces the public-access policy statements for this bucket or prefix.
 fn with_permission(mut policy: Value, bucket: &str, prefix: &str, grant: Permission) -> Value {
     let bucket = format!("arn:aws:s3:::{bucket}");
     let prefix = prefix.trim_end_matches('*');
     let objects = format!("{bucket}/{prefix}*");
     let (on_bucket, on_objects) = grant.actions();
     let everyone = json!({ "AWS": ["*"] });
-    // Permissions for a prefix do not include the bucket itself, because a listing would show all
-    // its keys.
+    // A grant on a prefix omits the bucket-level actions, because listing the bucket would expose
+    // keys outside the prefix.
     let wanted = [(bucket, on_bucket, prefix.is_empty()), (objects, on_objects, true)];
     let Some(statements) = policy["Statement"].as_array_mut() else { return policy };
     for (resource, actions, applies) in wanted {

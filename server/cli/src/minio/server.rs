@@ -24,7 +24,7 @@ const DATA_OF_MINIO: &str = ".minio.sys";
 /// Trioxide's own directories, which are not buckets.
 const OWN_FOLDERS: [&str; 6] = ["blocks", "om", "pki", "pki-admin", "raft", "scm"];
 
-/// Variables with an equivalent in Trioxide.
+/// MinIO environment variables that have a Trioxide equivalent.
 const KNOWN_VARIABLES: [&str; 9] = [
     "MINIO_ROOT_USER",
     "MINIO_ROOT_PASSWORD",
@@ -129,13 +129,14 @@ impl ServerCompat {
                 0 => Ok(None),
                 _ => Err(invalid(
                     &self.folders.join(" "),
-                    "one server uses one directory. For several disks or machines, start a \
-                     cluster: see docs/deployment.md",
+                    "a single server takes one data directory. To use multiple disks or \
+                     machines, start a cluster: see docs/deployment.md",
                 )),
             };
         };
         if folder.contains("://") || folder.contains("...") {
-            let problem = "several disks or machines need a cluster: see docs/deployment.md";
+            let problem =
+                "using multiple disks or machines requires a cluster: see docs/deployment.md";
             return Err(invalid(folder, problem));
         }
         Ok(Some(PathBuf::from(folder)))
@@ -188,8 +189,8 @@ fn listen_address(argument: &str, text: &str, default: u16) -> Result<SocketAddr
     address.ok_or_else(|| invalid(argument, "use IP:PORT or :PORT"))
 }
 
-/// Returns a bucket for each directory that is not configured as a bucket yet. Many compose files
-/// create MinIO's buckets with `mkdir -p /data/BUCKET`.
+/// Returns a bucket definition for each subdirectory not already in `configured`. Many compose
+/// files create MinIO buckets with `mkdir -p /data/BUCKET`.
 fn buckets_in(folder: &Path, configured: &[Bucket]) -> Result<Vec<Bucket>, LoadError> {
     if folder.join(DATA_OF_MINIO).exists() {
         return Err(invalid(
@@ -270,7 +271,8 @@ mod tests {
         assert_eq!(buckets, ["photos"]);
         assert_eq!(
             config.notices[0].to_string(),
-            "started with MinIO's arguments: S3 at 0.0.0.0:9000; ignored: --quiet, MINIO_UPDATE"
+            "started with MinIO-style arguments; serving S3 on 0.0.0.0:9000; ignored: --quiet, \
+             MINIO_UPDATE"
         );
         let config = applied(&["--address", "127.0.0.1:7"], &[("MINIO_REGION", "eu")]);
         let gateway = config.expect("valid").gateway;

@@ -13,7 +13,8 @@ const TOPIC: &str = "file system";
 pub(super) struct FileSystem {
     /// `None` if the system does not list its mounts.
     mount: Option<Mount>,
-    /// Mount point in `/etc/fstab` that contains the directory, but has nothing mounted.
+    /// The directory's mount point according to `/etc/fstab`, if nothing is currently mounted
+    /// there.
     missing_mount: Option<PathBuf>,
     has_journal: bool,
 }

@@ -1,5 +1,5 @@
-//! The only directory that the self-test writes to. A directory that already contains a user's
-//! files is refused.
+//! The self-test's scratch directory, the only place it writes to. The self-test refuses to use a
+//! directory that contains user files.
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io;
@@ -19,7 +19,7 @@ pub(super) struct WorkFolder {
     path: PathBuf,
     /// Whether to keep the records left by an earlier power failure test.
     keeps_records: bool,
-    /// Holds the lock that keeps a second self-test out.
+    /// Holds the lock that prevents concurrent self-tests.
     _marker: File,
 }
 
@@ -48,8 +48,8 @@ impl WorkFolder {
             created => created.map_err(io_error)?,
         }
         let marker = Self::lock(&path).inspect_err(|_| {
-            // Remove the directory if the marker could not be created. `remove_dir` fails if there
-            // are files.
+            // Clean up if the marker could not be created. This is safe because `remove_dir` only
+            // removes empty directories.
             let _ = fs::remove_dir(&path);
         })?;
         let keeps_records = path.join(POWER_CUT).exists();
@@ -66,7 +66,7 @@ impl WorkFolder {
         let marker = options.open(path.join(MARKER)).map_err(io_error)?;
         match marker.try_lock() {
             Err(fs::TryLockError::WouldBlock) => Err(FolderError::InUse(path.to_owned())),
-            // Some file systems have no locks. Another check reports this.
+            // Some file systems do not support locking. A separate check reports that.
             Ok(()) | Err(fs::TryLockError::Error(_)) => Ok(marker),
         }
     }
@@ -97,7 +97,7 @@ impl WorkFolder {
 
 impl Drop for WorkFolder {
     fn drop(&mut self) {
-        // A failure leaves files behind, which the next run removes.
+        // Cleanup is best effort: the next run removes any leftovers.
         let _ = self.remove(CHECKS);
         if !self.keeps_records && self.remove(POWER_CUT).is_ok() {
             let _ = fs::remove_file(self.path.join(MARKER));

@@ -17,7 +17,7 @@ const MIN_FILES: u64 = 10_000;
 /// containers.
 const OPEN_FILES: u64 = 16_384;
 
-/// `None` means that there is no limit, or that it is unknown.
+/// Resource limits. A `None` field is unlimited or unknown.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Limits {
     free_bytes: Option<u64>,

@@ -36,10 +36,10 @@ pub struct SelftestArgs {
     /// Existing directory on the disk to test
     #[arg(long, value_name = "DIR")]
     data: PathBuf,
-    /// Test a real power failure: you have this many minutes to pull the plug
+    /// Run a real power failure test, allowing this many minutes to cut the power
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=60))]
     minutes: Option<u64>,
-    /// Last number that you saw before the power failed
+    /// Last record number printed before the power was cut
     #[arg(
         long,
         value_name = "NUMBER",
@@ -160,7 +160,8 @@ impl Examination {
         let has_problem = self.findings.iter().any(|finding| finding.level == Level::Problem);
         // Keep the records if the user has not seen the result.
         if verified.as_ref().is_none_or(PowerCut::is_final) && !stop.load(Ordering::Relaxed) {
-            // If this fails, a new test fails as well and reports the error.
+            // Safe to ignore: the next power failure test would also fail, and would report the
+            // error.
             let _ = folder.remove_records();
         }
         let power_cut = match (verified, args.minutes) {

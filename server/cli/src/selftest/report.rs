@@ -1,4 +1,4 @@
-//! Findings about this machine, and the report that presents them.
+//! Self-test findings and report formatting.
 
 use std::fmt::Write;
 use std::path::Path;
@@ -11,7 +11,7 @@ pub(super) struct Finding {
     pub(super) level: Level,
     topic: &'static str,
     text: String,
-    /// `None` if there is nothing to do.
+    /// Suggested fix, or `None` if no action is needed.
     advice: Option<String>,
 }
 

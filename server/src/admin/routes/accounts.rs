@@ -89,7 +89,7 @@ pub(super) async fn accounts(
             Ok(Json(json!({})))
         }
         ("GET" | "PUT" | "POST" | "DELETE", _) => {
-            Err(Failure::argument("these parameters are not valid for this method"))
+            Err(Failure::argument("invalid query parameters for this HTTP method"))
         }
         _ => Err(Failure::method()),
     }

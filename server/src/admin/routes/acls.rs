@@ -33,7 +33,7 @@ pub(super) async fn acl(
                 entries += 1;
                 parameters.push((format!("Acl.member.{entries}"), value));
             }
-            _ => return Err(Failure::argument("these parameters are not valid for this method")),
+            _ => return Err(Failure::argument("invalid query parameters for this HTTP method")),
         }
     }
     let answer =

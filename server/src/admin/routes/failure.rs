@@ -181,7 +181,11 @@ impl Failure {
     }
 
     pub(super) fn too_slow() -> Self {
-        Self::new(StatusCode::REQUEST_TIMEOUT, "RequestTimeout", "the body did not arrive in time")
+        Self::new(
+            StatusCode::REQUEST_TIMEOUT,
+            "RequestTimeout",
+            "timed out reading the request body",
+        )
     }
 
     pub(super) fn iam(error: &types::IamError) -> Self {

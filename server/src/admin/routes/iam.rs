@@ -49,8 +49,8 @@ pub(super) async fn wire(
     answer
 }
 
-/// Reads the request body. The sender is not authenticated yet, so the timeout is as short as for a
-/// request head.
+/// Reads the request body. The sender is not authenticated yet, so the short header timeout
+/// applies.
 async fn read(body: Body, within: Duration) -> Result<Bytes, Failure> {
     let whole = Limited::new(body, MAX_IAM_BYTES).collect();
     let whole = tokio::time::timeout(within, whole).await.map_err(|_| Failure::too_slow())?;

@@ -57,7 +57,7 @@ pub(super) async fn keys(
             Ok(Json(view::kms_key(&changed)))
         }
         ("GET" | "PUT" | "POST", _, _) => {
-            Err(Failure::argument("these parameters are not valid for this method"))
+            Err(Failure::argument("invalid query parameters for this HTTP method"))
         }
         (_, _, _) => Err(Failure::method()),
     }

@@ -1,5 +1,5 @@
-//! Middleware for every request to the admin listener: assigns a request id, builds the response if
-//! no route does, and writes a line to the audit log.
+//! Middleware for every request to the admin listener: assigns a request id, renders error
+//! responses, and writes a line to the audit log.
 //!
 //! Health checks and scrapes are not audited. They arrive every second and would drown out the
 //! lines that matter.
@@ -29,8 +29,7 @@ use types::RequestId;
 use super::Admin;
 use super::failure::Failure;
 
-/// Request id for the logs. Every call to another role on behalf of the request gets an id with the
-/// same prefix.
+/// Request id for log correlation. RPCs made on behalf of the request share its id prefix.
 #[derive(Debug)]
 pub(super) struct Trace {
     base: u128,

@@ -69,8 +69,8 @@ pub(super) fn best(views: &Views) -> Option<&RaftStatus> {
         .or_else(|| answers().next())
 }
 
-/// Describes the group from the viewpoint chosen by [`best`], adding the progress of each member
-/// that responded.
+/// Converts the group status selected by [`best`] to JSON, adding each responding member's
+/// progress.
 pub(super) fn show(views: &Views) -> Option<Value> {
     let mut group = view::raft(best(views)?);
     group["views"] =
@@ -104,7 +104,7 @@ pub(super) fn without_vote(role: &str, views: &Views) -> Option<String> {
     }
     let (voting, missing) = (views.len() - missing.len(), missing.join(", "));
     Some(format!(
-        "only {voting} of {} {role}s vote: {missing} has not finished joining the group",
+        "only {voting} of {} {role}s are voters: {missing} has not finished joining the group",
         views.len()
     ))
 }
@@ -130,9 +130,8 @@ mod tests {
         Endpoint(format!("om{member}:1"))
     }
 
-    /// Returns the replies of the members in `answers`, each given as an endpoint number and a
-    /// member id. The id is `None` if the member did not respond. Every reply lists `members` as
-    /// the group.
+    /// Builds membership replies from `(endpoint number, member id)` pairs, where a `None` id
+    /// stands for an unresponsive member. Every reply reports `members` as the group's membership.
     fn views(answers: &[(u64, Option<u64>)], members: &[(u64, u64, RaftRole)]) -> Views {
         let member = |(at_member, id, role): &(u64, u64, RaftRole)| RaftMember {
             id: MemberId(*id),
@@ -173,7 +172,7 @@ mod tests {
         );
 
         let expected =
-            Some("only 2 of 3 OMs vote: om3:1 has not finished joining the group".to_owned());
+            Some("only 2 of 3 OMs are voters: om3:1 has not finished joining the group".to_owned());
         let learner = [(1, 1, Leader), (2, 2, Follower), (3, 70, Learner)];
         let replaced = [(1, Some(1)), (2, Some(2)), (3, Some(70))];
         assert_eq!(without_vote("OM", &views(&replaced, &learner)), expected);

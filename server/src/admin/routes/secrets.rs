@@ -82,7 +82,7 @@ async fn answer(
             Ok(Json(json!({})))
         }
         ("PUT" | "POST" | "DELETE", _) => {
-            Err(Failure::argument("these parameters are not valid for this method"))
+            Err(Failure::argument("invalid query parameters for this HTTP method"))
         }
         _ => Err(Failure::method()),
     }

@@ -40,7 +40,7 @@ pub(super) async fn tokens(
     };
     let by = admin.signer(&request).await?;
     if !fits {
-        return Err(Failure::argument("these parameters are not valid for this method"));
+        return Err(Failure::argument("invalid query parameters for this HTTP method"));
     }
     let fields = [
         ("AccessKeyId", id),

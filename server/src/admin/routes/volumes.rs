@@ -97,7 +97,7 @@ pub(super) async fn volumes(
             Ok(Json(json!({})))
         }
         ("GET" | "PUT" | "POST" | "DELETE", ..) => {
-            Err(Failure::argument("these parameters are not valid for this method"))
+            Err(Failure::argument("invalid query parameters for this HTTP method"))
         }
         _ => Err(Failure::method()),
     }

@@ -21,8 +21,8 @@ use super::*;
 const GROUP: GroupId = GroupId(7);
 const WORDS: Table = Table { id: 1, name: "words" };
 
-/// State machine that stores each command as a word. Closing the gate blocks applying entries,
-/// which stalls a starting member in log replay.
+/// State machine that records each command as a string. Entries cannot be applied while the gate is
+/// closed, so a test can stall a member during log replay.
 struct Words(Arc<Gate>);
 
 #[derive(Default)]
@@ -142,8 +142,8 @@ struct Process {
 }
 
 impl Process {
-    /// Starts in the same order as `role::om`: the log is open and the services respond before the
-    /// member runs.
+    /// Starts a process in the same order as `role::om`: the log and RPC services first, then the
+    /// Raft member.
     async fn start(data: &Path, endpoint: Endpoint, network: &Network, gate: Arc<Gate>) -> Self {
         std::fs::create_dir_all(data).expect("a directory");
         let shutdown = Shutdown::default();

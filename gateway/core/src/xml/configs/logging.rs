@@ -54,8 +54,8 @@ impl ConfigXml for LoggingConfiguration {
     }
 }
 
-/// Returns the grantees of a document that [`super::parse_config`] has accepted. The stored
-/// configuration does not contain them.
+/// Extracts the grantees, which are not part of the stored configuration. The document must already
+/// have passed [`super::parse_config`].
 pub fn log_grantees(body: &[u8]) -> Result<Vec<LogGrantee>, S3Error> {
     let mut xml =
         XmlReader::enter(body, LoggingConfiguration::ROOT, LoggingConfiguration::MAX_ELEMENTS)?;

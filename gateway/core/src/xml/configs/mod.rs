@@ -50,7 +50,7 @@ pub enum Absent<D> {
     Error(S3ErrorCode),
     /// An empty root element.
     Empty,
-    /// A default document, returned as if the owner had set it.
+    /// A default document, returned as if the bucket owner had configured it.
     Default(D),
 }
 

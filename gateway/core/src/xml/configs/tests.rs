@@ -11,7 +11,7 @@ fn document<D: ConfigXml>(children: &str) -> String {
     format!("<{0} xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">{children}</{0}>", D::ROOT)
 }
 
-/// Checks that a document survives a round trip through the parser and the writer.
+/// Checks that a document survives a parse/serialize round trip.
 #[track_caller]
 fn comes_back<D: ConfigXml>(children: &str) {
     shows::<D>(children, children);

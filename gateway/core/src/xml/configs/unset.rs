@@ -1,5 +1,5 @@
-//! Responses to requests for configurations that Trioxide cannot store. S3 sends the same responses
-//! for a bucket without the configuration.
+//! Canned responses for bucket configurations that Trioxide does not support. They match what S3
+//! returns when the configuration is not set.
 
 use bucket_config::ConfigKind;
 

@@ -331,7 +331,7 @@ impl ChangeContext<'_> {
             // The characters were checked when the call was parsed. Do not check them here: the
             // result depends on the Unicode version of the build, and all replicas must agree.
             if tags.len() > MAX_TAGS {
-                Err(limit(format!("at most {MAX_TAGS} tags")))
+                Err(limit(format!("too many tags (maximum {MAX_TAGS})")))
             } else {
                 Ok(())
             }

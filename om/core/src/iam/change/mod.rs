@@ -1,5 +1,5 @@
-//! Changes to identities. Each call is one log entry. Applying it returns the response in IAM's
-//! format.
+//! IAM mutations. Each call is a single log entry, which yields an IAM-formatted response when
+//! applied.
 
 mod entities;
 mod keys;
@@ -45,7 +45,7 @@ pub enum Tagged {
     User(#[n(0)] String),
     #[n(1)]
     Role(#[n(0)] String),
-    /// Identified by its ARN.
+    /// A managed policy, identified by its ARN.
     #[n(2)]
     Policy(#[n(0)] String),
 }
@@ -368,7 +368,7 @@ impl ChangeContext<'_> {
         rows::put(self.tables, ROLES, &named(&self.account.id, &row.name), row);
     }
 
-    /// Updates a holder's policies. If `change` fails, nothing is written.
+    /// Updates the policies attached to `holder`. If `change` fails, nothing is written.
     fn with_permissions(
         &mut self,
         holder: &Holder,

@@ -1,5 +1,4 @@
-//! Changes to identity providers, which authenticate people and services that are not users of the
-//! account.
+//! Changes to identity providers, which authenticate an account's federated users and services.
 
 use types::{IamError, IamErrorCode, IamValue};
 

@@ -25,7 +25,7 @@ const SHOW_EVERY: Duration = Duration::from_millis(20);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum PowerCut {
     NotTested,
-    /// Another check has found a problem, so the result would not matter.
+    /// The test was skipped because another check had already found a problem.
     Skipped,
     /// The test timed out before the power was cut.
     DidNotHappen,

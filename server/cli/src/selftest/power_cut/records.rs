@@ -1,4 +1,5 @@
-//! Numbered records on the disk. A record is acknowledged once it has been synced to two files.
+//! Sequentially numbered on-disk records for the power failure test. A record is acknowledged once
+//! it has been synced to two files.
 //!
 //! One file is overwritten in place, like the write-ahead log. The other is append-only, like a
 //! container, and rolls over to a new file when it is full. Together they show whether synced data,
@@ -21,7 +22,7 @@ const LOG_SLOTS: u64 = 1024;
 const FILE_SLOTS: u64 = 256;
 /// Number of files to retain, including the current one.
 const FILES: u64 = 4;
-/// Number of most recent records that are guaranteed to be in both kinds of file.
+/// Number of recent records guaranteed to be in both the in-place file and the append-only files.
 pub(super) const KEPT: u64 = (FILES - 1) * FILE_SLOTS;
 
 const TEST: &str = "test";
