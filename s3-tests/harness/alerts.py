@@ -7,7 +7,6 @@ lasts. This is enough because no alert has a `for:` longer than an hour.
 import json
 import pathlib
 import re
-import shutil
 import subprocess
 import tempfile
 import time
@@ -15,7 +14,6 @@ import time
 from harness.server import ROOT, http_get
 
 RULES = ROOT / "deploy/monitoring/alerts.yaml"
-MISSING = None if shutil.which("promtool") else "promtool is missing (Debian: apt install prometheus)"
 # Minutes between scrapes, and number of scrapes while the problem lasts.
 INTERVAL, SCRAPES = 2, 35
 SAMPLE = re.compile(r"(?P<name>\w+)(?:\{(?P<labels>.*)\})? (?P<value>\S+)")

@@ -13,6 +13,8 @@ import subprocess
 import tempfile
 import time
 
+from harness.tools import is_missing
+
 # EXT4_IOC_SHUTDOWN and XFS_IOC_GOINGDOWN have the same number. Flag 2 prevents the kernel from
 # flushing the journal first.
 SHUTDOWN, WITHOUT_JOURNAL = 0x8004587D, 2
@@ -77,6 +79,8 @@ class VirtualDisk:
 
 def is_available():
     """Whether this machine lets us mount and shut down a file system."""
+    if is_missing("mkfs.ext4"):
+        return False
     with tempfile.TemporaryDirectory() as folder:
         folder = pathlib.Path(folder)
         try:

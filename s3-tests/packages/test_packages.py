@@ -1,7 +1,6 @@
 """Tests the release packages: installs each one in a clean environment and uses it."""
 
 import re
-import shutil
 import subprocess
 import sys
 import tarfile
@@ -11,6 +10,7 @@ import pytest
 from conftest import create_packages
 from harness.pages import blocks
 from harness.server import ROOT
+from harness.tools import needs
 
 README = ROOT / "deploy/release/python/README.md"
 
@@ -79,7 +79,7 @@ def test_the_debian_package_installs_a_service_that_works_and_keeps_its_data(fin
     assert re.search(r"^healthy", output, re.MULTILINE), output
 
 
-@pytest.mark.skipif(not shutil.which("lintian"), reason="lintian is missing (Debian: apt install lintian)")
+@needs("lintian")
 def test_lintian_finds_no_errors(find):
     run("lintian", "--fail-on", "error", "--suppress-tags", "unstripped-binary-or-object", find("trioxide_*_{}.deb"))
 

@@ -2,6 +2,7 @@
 healthy server."""
 
 import errno
+import json
 import os
 import pathlib
 import re
@@ -18,6 +19,7 @@ from harness import alerts
 from harness.clients import boto
 from harness.faults import Faults
 from harness.server import ALICE, binary, http_get, wait_until
+from harness.tools import needs
 from harness.webhook import Receiver
 from test_damage import SMALL_CONTAINERS, damage, put_all, readable
 from test_denial import slow_upload
@@ -25,7 +27,7 @@ from test_disk_faults import lose_last_page
 from test_notifications import notify, settings
 from test_tls import PAIRS, install, section
 
-pytestmark = pytest.mark.skipif(alerts.MISSING is not None, reason=str(alerts.MISSING))
+pytestmark = needs("promtool", "prometheus")
 
 
 # The disk of the machine that runs the tests may be almost full.
@@ -77,6 +79,19 @@ def test_a_healthy_server_fires_no_alert(healthy):
     put_all(boto(server.endpoint, keys_of(ALICE)), 2)
     wait_leading(server)
     assert alerts.firing(before, alerts.scrape(server.admin)) <= OF_THIS_MACHINE
+
+
+def test_the_dashboard_has_valid_queries_for_metrics_that_exist(tmp_path):
+    dashboard = alerts.RULES.with_name("dashboard.json").read_text()
+    queries = [json.loads(text).replace("$__rate_interval", "5m")
+               for text in re.findall(r'"expr": (".*")', dashboard)]
+    rules = [{"record": f"panel{number}", "expr": query} for number, query in enumerate(queries)]
+    (tmp_path / "rules").write_text(json.dumps({"groups": [{"name": "panels", "rules": rules}]}))
+    subprocess.run(["promtool", "check", "rules", tmp_path / "rules"], check=True)
+    # A process shows most counters only after their first event, so search the program for them.
+    program = binary().read_bytes()
+    names = set(re.findall(r"([a-z_]+?)(?:_total)?\{", " ".join(queries)))
+    assert names and [name for name in names if name.encode() not in program] == []
 
 
 def test_a_process_that_ends_fires_an_alert(healthy, tmp_path):

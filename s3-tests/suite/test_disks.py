@@ -2,6 +2,7 @@
 and never discards data on its own."""
 
 import os
+import re
 import shutil
 import subprocess
 import time
@@ -111,7 +112,7 @@ def test_an_empty_folder_replaces_a_used_disk_only_after_confirmation(new_server
     with pytest.raises(ClientError):
         body_of(s3, "kept", "k0")
     problems = server.admin_command("status").stdout
-    assert "containers have no replica" in problems, problems
+    assert re.search("(container has|containers have) no replica", problems), problems
 
 
 def test_a_lost_seal_key_is_not_replaced_by_a_new_one(new_server):

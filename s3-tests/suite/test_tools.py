@@ -8,7 +8,6 @@ import json
 import os
 import pathlib
 import random
-import shutil
 import subprocess
 
 import pytest
@@ -16,6 +15,7 @@ import pytest
 from conftest import keys_of
 from harness.clients import environment
 from harness.server import ALICE
+from harness.tools import needs
 
 
 @pytest.fixture
@@ -99,7 +99,7 @@ def test_s3cmd_makes_a_round_trip(run, server, bucket, tree, tmp_path):
     run(*s3cmd, "rb", f"s3://{bucket}")
 
 
-@pytest.mark.skipif(shutil.which("rclone") is None, reason="rclone is not installed (apt install rclone)")
+@needs("rclone")
 def test_rclone_makes_a_round_trip(run, server, bucket, tree, tmp_path):
     remote = {"RCLONE_CONFIG": os.devnull, "RCLONE_CONFIG_T_TYPE": "s3", "RCLONE_CONFIG_T_PROVIDER": "Other", "RCLONE_CONFIG_T_ENV_AUTH": "true",
               "RCLONE_CONFIG_T_ENDPOINT": server.endpoint, "RCLONE_CONFIG_T_REGION": "us-east-1", "RCLONE_S3_CHUNK_SIZE": "5M",
@@ -112,7 +112,7 @@ def test_rclone_makes_a_round_trip(run, server, bucket, tree, tmp_path):
     run("rclone", "purge", f"t:{bucket}/tree", **remote)
 
 
-@pytest.mark.skipif(shutil.which("restic") is None, reason="restic is not installed (apt install restic)")
+@needs("restic")
 def test_restic_keeps_backups(run, server, bucket, tree, tmp_path):
     repository = ["restic", "--no-cache", "-r", f"s3:{server.endpoint}/{bucket}/backups"]
     secret = {"RESTIC_PASSWORD": "of the test"}
