@@ -4,8 +4,8 @@
     minio.py --output target/image-minio
 
 Compose files for MinIO run commands in its container: a shell that creates directories, `mc ready`
-or `curl` as a health check, and `mc` to create buckets. The output contains busybox, curl, and the
-scripts `minio` and `mc`, which run `trioxide`.
+or `curl` or bash's `/dev/tcp` as a health check, and `mc` to create buckets. The output contains
+bash, busybox, curl, and the scripts `minio` and `mc`, which run `trioxide`.
 """
 
 import argparse
@@ -25,7 +25,7 @@ def prepare(output):
     shutil.rmtree(output, ignore_errors=True)
     programs = output / "usr/bin"
     programs.mkdir(parents=True)
-    tools = {name: shutil.which(name) for name in ("busybox", "curl")}
+    tools = {name: shutil.which(name) for name in ("bash", "busybox", "curl")}
     missing = [name for name, path in tools.items() if path is None]
     if missing:
         raise SystemExit(f"this machine lacks {' and '.join(missing)} (Debian: apt install busybox-static curl)")

@@ -11,6 +11,7 @@ from conftest import KEYS, VERSION, aws, wait_for
 from harness.clients import boto
 from harness.pages import blocks
 from harness.server import ROOT, binary, free_port, http_get
+from harness.wire import Request, exchange
 
 PAGE = ROOT / "docs/containers.md"
 MAX_BYTES = 60_000_000
@@ -56,6 +57,7 @@ def test_variables_alone_configure_a_server_within_seconds(start, root_keys):
     aws(container.endpoint, "s3", "cp", "-", "s3://downloads/file", text="for everyone")
     assert http_get(container.endpoint + "/downloads/file") == (200, b"for everyone")
     assert http_get(container.endpoint + "/photos/cat")[0] == 403
+    print(f"aws-cli stored an object {elapsed:.2f} s after `podman run`")
     assert elapsed < MAX_SECONDS
 
 
@@ -65,6 +67,24 @@ def test_the_variables_of_minio_start_a_server_on_port_9000(start):
     assert "using MINIO_ROOT_USER and MINIO_ROOT_PASSWORD" in container.log()
     assert http_get(container.endpoint + "/minio/health/live")[0] == 200
     boto(container.endpoint, MINIO_KEYS).create_bucket(Bucket="first")
+
+
+def test_the_command_of_minio_selects_its_port_and_allows_every_origin(start):
+    variables = {"MINIO_ROOT_USER": MINIO_KEYS[0], "MINIO_ROOT_PASSWORD": MINIO_KEYS[1]}
+    command = ["server", "/data", "--console-address", ":9001"]
+    container = start(variables, command=command, s3_port=9000)
+    boto(container.endpoint, MINIO_KEYS).create_bucket(Bucket="first")
+    headers = [("host", "minio"), ("origin", "http://app"),
+               ("access-control-request-method", "PUT")]
+    preflight = exchange(container.endpoint, Request("OPTIONS", "/first/key", headers=headers))
+    assert preflight.header("access-control-allow-origin") == "*"
+
+
+def test_the_addresses_of_the_image_do_not_override_the_configuration(start):
+    settings = 'gateway.s3_addr = "0.0.0.0:8333"\nconsole.addr = "off"'
+    console = f"127.0.0.1:{free_port()}"
+    start({"TRIOXIDE_CONFIG_TOML": settings}, s3_port=8333, options=["-p", f"{console}:9888"])
+    assert http_get(f"http://{console}/_console/")[0] is None
 
 
 def test_there_is_no_default_key_pair_and_the_log_shows_a_new_one(start):

@@ -2,6 +2,7 @@
 manifests."""
 
 import base64
+import json
 import re
 import shutil
 import subprocess
@@ -15,6 +16,15 @@ from harness.server import ROOT, free_port, http_get, wait_until
 CHART = ROOT / "deploy/helm/trioxide"
 NETWORK = "chart"
 KEYS = ("CHARTACCESSKEY000001", "secret-of-the-chart")
+# A user who may only read. To save a second Secret, the user has the administrator's secret key.
+READER = ("READERACCESSKEY00001", KEYS[1])
+IAM = {
+    "policies": [{"name": "reads", "document": {"Version": "2012-10-17", "Statement": [
+        {"Effect": "Allow", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::photos/*"}]}}],
+    "groups": [{"name": "staff", "policies": ["reads"]}],
+    "users": [{"name": "carol", "groups": ["staff"], "accessKey": READER[0],
+               "secretKeyFrom": {"name": "trioxide", "key": "secret-key"}}],
+}
 
 pytestmark = pytest.mark.skipif(not shutil.which("helm"), reason="helm is missing; see https://helm.sh/docs/intro/install")
 
@@ -24,6 +34,7 @@ def render(image, *settings):
     values = [f"image.repository=localhost/{repository}", f"image.tag={tag or 'latest'}", f"auth.accessKey={KEYS[0]}",
               f"auth.secretKey={KEYS[1]}", "buckets[0].name=photos", *settings]
     words = [word for value in values for word in ("--set", value)]
+    words += ["--set-json", f"iam={json.dumps(IAM)}"]
     done = subprocess.run(["helm", "template", "trioxide", CHART, *words], capture_output=True, text=True, check=True)
     return [found for found in yaml.safe_load_all(done.stdout) if found]
 
@@ -73,9 +84,9 @@ def test_the_pods_of_the_chart_serve_s3(podman, image, tmp_path, settings):
     try:
         for host, pod in pods(objects):
             container = pod["spec"]["containers"][0]
-            for listener in container["ports"]:
-                if listener["name"] == "s3":
-                    listener |= {"hostPort": port, "hostIP": "127.0.0.1"}
+            # podman 4.3 publishes every listed port, so those of different pods would conflict.
+            container["ports"] = [listener | {"hostPort": port, "hostIP": "127.0.0.1"}
+                                  for listener in container["ports"] if listener["name"] == "s3"]
             path = tmp_path / f"{pod['metadata']['name']}.yaml"
             path.write_text(yaml.safe_dump_all([*configuration, pod]))
             played.append(path)
@@ -83,7 +94,9 @@ def test_the_pods_of_the_chart_serve_s3(podman, image, tmp_path, settings):
         endpoint = f"http://127.0.0.1:{port}"
         wait_until(lambda: http_get(endpoint + "/health/ready")[0] == 200, 300, "the gateway is ready", pause=1)
         aws(endpoint, "s3", "cp", "-", "s3://photos/cat", text="meow", keys=KEYS)
-        assert aws(endpoint, "s3", "cp", "s3://photos/cat", "-", keys=KEYS) == "meow"
+        assert aws(endpoint, "s3", "cp", "s3://photos/cat", "-", keys=READER) == "meow"
+        with pytest.raises(AssertionError, match="AccessDenied"):
+            aws(endpoint, "s3", "rm", "s3://photos/cat", keys=READER)
     finally:
         for path in played:
             podman.run("play", "kube", "--down", path, check=False)

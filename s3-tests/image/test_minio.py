@@ -1,8 +1,6 @@
 """Compose files that were written for MinIO also work with Trioxide, whichever way they start the
 server and its client."""
 
-import os
-import shutil
 import subprocess
 
 import pytest
@@ -10,9 +8,10 @@ from botocore import UNSIGNED
 
 from conftest import aws
 from containers import Container
-from harness.clients import boto
+from harness.clients import boto, environment
 from harness.pages import blocks
 from harness.server import ROOT, ROOT_KEYS, Server, free_port
+from harness.tools import needs
 
 PAGE = ROOT / "docs/from-minio.md"
 KEYS = ("minioadmin", "miniosecret")
@@ -41,7 +40,8 @@ def start(podman, minio_images):
     (OLD_KEYS, None, ["minio", "server", "/minio_data"], ["curl", "-f", "http://localhost:9000/minio/health/live"], []),
     (NEW_KEYS, "sh", ["-c", "mkdir -p /data/one /data/two && minio server --address ':9000' /data"],
      ["mc", "ready", "local"], ["one", "two"]),
-    (OLD_KEYS, "sh", ["-euc", "mkdir -p /data/one && /opt/bin/minio server /data"], ["true"], ["one"]),
+    (OLD_KEYS, "sh", ["-euc", "mkdir -p /data/one && /opt/bin/minio server /data"],
+     ["timeout", "5s", "bash", "-c", ":> /dev/tcp/127.0.0.1/9000"], ["one"]),
 ], ids=["arguments", "program", "folders", "old-path"])
 def test_the_server_starts_with_the_command_and_health_check_of_minio(podman, start, variables, entrypoint, command, health, buckets):
     container = start(variables, command, entrypoint)
@@ -93,7 +93,7 @@ def test_data_of_minio_is_not_overwritten(podman, minio_images):
     assert done.returncode != 0 and "contains MinIO data" in done.stderr
 
 
-@pytest.mark.skipif(not shutil.which("rclone"), reason="rclone is missing")
+@needs("rclone")
 def test_the_commands_in_the_documentation_copy_all_objects(tmp_path):
     old, new = (Server(tmp_path / name).start().wait_ready() for name in ("old", "new"))
     try:
@@ -102,11 +102,13 @@ def test_the_commands_in_the_documentation_copy_all_objects(tmp_path):
         s3.put_object(Bucket="photos", Key="a/cat", Body=b"meow", Metadata={"by": "ada"}, ContentType="text/plain")
         script = "\n".join(text for text in blocks(PAGE, "bash") if "rclone" in text.lower())
         script = script.replace("http://old.example.com:9000", old.endpoint).replace("http://127.0.0.1:9878", new.endpoint)
-        env = os.environ | {"OLD_ACCESS_KEY": ROOT_KEYS[0], "OLD_SECRET_KEY": ROOT_KEYS[1]}
-        env |= {"AWS_ACCESS_KEY_ID": ROOT_KEYS[0], "AWS_SECRET_ACCESS_KEY": ROOT_KEYS[1]}
+        env = environment(new.endpoint, ROOT_KEYS)
+        env |= {"OLD_ACCESS_KEY": ROOT_KEYS[0], "OLD_SECRET_KEY": ROOT_KEYS[1]}
         done = subprocess.run(["bash", "-euo", "pipefail", "-c", script], env=env, capture_output=True, text=True, timeout=120)
         assert done.returncode == 0, done.stderr
         copy = boto(new.endpoint, ROOT_KEYS).get_object(Bucket="photos", Key="a/cat")
+        # rclone adds the times of the original.
+        del copy["Metadata"]["btime"], copy["Metadata"]["mtime"]
         assert (copy["Body"].read(), copy["Metadata"], copy["ContentType"]) == (b"meow", {"by": "ada"}, "text/plain")
     finally:
         old.stop()

@@ -79,8 +79,8 @@ metadata:
     app.kubernetes.io/component: {{ .role }}
     {{- with $root.Values.podLabels }}{{ toYaml . | nindent 4 }}{{ end }}
   annotations:
-    # Restarts the pods when their configuration changes.
-    checksum/config: {{ include (print $root.Template.BasePath "/configmap.yaml") $root | sha256sum }}
+    # Restarts the pods when their configuration changes. podman refuses values of 64 characters.
+    checksum/config: {{ include (print $root.Template.BasePath "/configmap.yaml") $root | sha256sum | trunc 32 | quote }}
     {{- with $root.Values.podAnnotations }}{{ toYaml . | nindent 4 }}{{ end }}
 spec:
   serviceAccountName: {{ $name }}
@@ -140,7 +140,7 @@ spec:
       args: [{{ .role }}]
       env:
         - name: TRIOXIDE_CONFIG
-          value: /etc/trioxide/trioxide.toml
+          value: /etc/trioxide/config/trioxide.toml
         - name: TRIOXIDE_NODE
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
         {{- include "trioxide.secretEnv" (dict "name" "TRIOXIDE_ADMIN_METRICS_TOKEN" "secret" (include "trioxide.secret" $root) "key" "metrics-token") | nindent 8 }}
@@ -188,7 +188,7 @@ spec:
         capabilities: {drop: [ALL]}
       volumeMounts:
         - {name: data, mountPath: /data}
-        - {name: config, mountPath: /etc/trioxide/trioxide.toml, subPath: trioxide.toml, readOnly: true}
+        - {name: config, mountPath: /etc/trioxide/config, readOnly: true}
         {{- if $hasTls }}
         - {name: tls, mountPath: /etc/trioxide/tls, readOnly: true}
         {{- end }}
