@@ -29,7 +29,7 @@ use search::{LeaderSearch, PUT_TRY_MIN};
 /// Error for a block that could not be written. No object refers to this block, so it can be
 /// deleted.
 #[derive(Debug, thiserror::Error)]
-#[error("block on {pipeline} failed: {cause}")]
+#[error("cannot write a block to {pipeline}: {cause}")]
 pub struct BlockFailed {
     /// The failed block's pipeline. The caller should avoid this pipeline for a while when it
     /// requests another block.

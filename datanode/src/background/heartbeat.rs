@@ -271,7 +271,7 @@ fn held(datanode: &Inner) -> BTreeMap<ContainerId, ContainerReport> {
     serving
         .map(|container| {
             let row = container.row();
-            // A stopped pipeline has log entries that have not been applied on this datanode.
+            // If the pipeline has stopped here, the replica lacks its unapplied entries.
             let lacks_entries =
                 row.state == ContainerState::Open && datanode.pipelines.has_stopped(row.pipeline);
             let state = match row.state {

@@ -71,7 +71,7 @@ tables! {
     DELEGATION_TOKENS = 23 "delegation tokens";
     /// `access key of a temporary credential` → [`CredentialRow`](crate::rows::CredentialRow).
     SESSIONS = 24 "sessions";
-    /// `name` → a single value, such as the seal check.
+    /// `name` → a single value, such as the check value of the secrets encryption key.
     META = 25 "meta";
     /// `bucket id be64` → nothing. Deleted buckets whose uploads have not been freed yet.
     DELETED_BUCKETS = 26 "ending buckets";

@@ -28,7 +28,7 @@ async fn start_with_long_timeouts(ids: &[u64]) -> Cluster {
     .await
 }
 
-/// Hides lost messages from the sender, like a network that drops packets.
+/// Silently drops undeliverable messages, like a lossy network.
 struct Dropping(Arc<dyn RaftTransport>);
 
 #[async_trait]
