@@ -167,7 +167,9 @@ test-hadoop: venv
 		$(call skip,Java or Maven is missing (Debian: apt install default-jdk-headless maven)); \
 	else \
 		cargo build --locked --workspace --bins --tests; \
-		SUITE_BIN=$(DEV) $(VENV) -m pytest s3-tests/hadoop -m 'not long' $(HADOOP_ARGS); \
+		$(VENV) s3-tests/hadoop/jars.py; \
+		SUITE_BIN=$(DEV) $(VENV) -m pytest s3-tests/hadoop -n 2 --dist loadfile --no-loadscope-reorder \
+			-m 'not long' $(HADOOP_ARGS); \
 		echo 'make test-hadoop: passed.'; \
 	fi
 

@@ -4,6 +4,8 @@ Run this file to fetch everything in advance. The clients are stored in `SUITE_J
 `~/.cache/trioxide-tests/hadoop`.
 """
 
+import contextlib
+import fcntl
 import hashlib
 import os
 import pathlib
@@ -19,10 +21,13 @@ FOLDER = pathlib.Path(
     os.environ.get("SUITE_JARS")
     or pathlib.Path(os.environ.get("XDG_CACHE_HOME") or "~/.cache").expanduser() / "trioxide-tests" / "hadoop").absolute()
 LISTS = tomllib.loads((HERE / "jars.toml").read_text())
-JAVA = ["java", "-Xmx768m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Djava.net.preferIPv4Stack=true", "-Duser.timezone=UTC",
+OPTIMIZING_JAVA = [
+        "java", "-Xmx768m", "-XX:+UseSerialGC", "-Djava.net.preferIPv4Stack=true", "-Duser.timezone=UTC",
         # Client release 1.4.1 uses these packages, which Java 17 hides by default.
         "--add-opens=java.base/java.nio=ALL-UNNAMED", "--add-opens=java.base/java.lang=ALL-UNNAMED",
         "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"]
+# Short commands end before the optimizing compiler pays off.
+JAVA = [*OPTIMIZING_JAVA, "-XX:TieredStopAtLevel=1"]
 
 # Newer releases of this plugin also read the POMs of all parents of a jar. Some of Ozone's parents
 # are missing from Maven Central.
@@ -41,16 +46,26 @@ PROJECT = """<project xmlns="http://maven.apache.org/POM/4.0.0">
 """
 
 
+@contextlib.contextmanager
+def locked(name):
+    """Keeps other processes from filling the cached directory `name` at the same time."""
+    FOLDER.mkdir(parents=True, exist_ok=True)
+    with open(FOLDER / f"{name}.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
+
+
 def kept(name, content, make):
     """Returns the cached directory `name` for this content. If it is missing, calls `make` to fill
     a new one."""
     folder = FOLDER / f"{name}-{hashlib.sha256(content.encode()).hexdigest()[:12]}"
-    if not folder.is_dir():
-        partial = folder.with_suffix(".partial")
-        shutil.rmtree(partial, ignore_errors=True)
-        partial.mkdir(parents=True)
-        make(partial)
-        partial.rename(folder)
+    with locked(name):
+        if not folder.is_dir():
+            partial = folder.with_suffix(".partial")
+            shutil.rmtree(partial, ignore_errors=True)
+            partial.mkdir(parents=True)
+            make(partial)
+            partial.rename(folder)
     return folder
 
 

@@ -56,11 +56,11 @@ class Driver:
     `name` is the entry in `jars.toml` that lists its jars.
     """
 
-    def __init__(self, name, log):
+    def __init__(self, name, log, java=JAVA):
         shell = str(compiled("Shell.java", class_path("1.4.1")))
         driver = str(compiled("Driver.java", os.pathsep.join([shell, class_path("2.2.0", "sh")])))
         self.class_path = os.pathsep.join([driver, shell, class_path(name)])
-        self.log = log
+        self.log, self.java = log, java
         self.process = None
 
     def run(self, user, token, program, *words, timeout=100):
@@ -68,7 +68,7 @@ class Driver:
         killed, and the next command starts a new one."""
         if self.process is None or self.process.poll() is not None:
             with open(self.log, "ab") as log:
-                self.process = subprocess.Popen([*JAVA, "-cp", self.class_path, "Driver"],
+                self.process = subprocess.Popen([*self.java, "-cp", self.class_path, "Driver"],
                                                 stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log)
         process = self.process
         texts = [str(word).encode() for word in (user, token or "", program, *words)]

@@ -6,7 +6,7 @@ import pathlib
 import subprocess
 import sys
 
-from jars import FOLDER, jars
+from jars import FOLDER, jars, locked
 
 HERE = pathlib.Path(__file__).resolve().parent
 
@@ -15,7 +15,9 @@ HERE = pathlib.Path(__file__).resolve().parent
 def python():
     """Installs PySpark if needed, and returns its Python."""
     folder = FOLDER / "spark"
-    subprocess.run([sys.executable, HERE.parent / "make_venv.py", folder, HERE / "requirements-spark.txt"], check=True)
+    with locked("spark"):
+        subprocess.run([sys.executable, HERE.parent / "make_venv.py", folder,
+                        HERE / "requirements-spark.txt"], check=True)
     return folder / "bin" / "python"
 
 
