@@ -26,7 +26,7 @@ pub struct Config {
     /// Domains for websites, where each bucket is a subdomain. On any other host, the whole host
     /// name is the bucket's name.
     pub website_domains: Vec<String>,
-    /// Origins of the web pages that may use buckets without a CORS configuration.
+    /// Origins allowed to access buckets that have no CORS configuration.
     pub cors_origins: Vec<String>,
     /// Proxies whose forwarding headers (such as `X-Forwarded-For`) are trusted.
     pub trusted_proxies: TrustedProxies,
@@ -38,8 +38,8 @@ pub struct Config {
     /// Maximum number of connections from one address (or one IPv6 /64 network). Trusted proxies
     /// are exempt. `None` means a quarter of `max_connections`, but at least [`MIN_PER_ADDRESS`].
     pub max_connections_per_address: Option<usize>,
-    /// Time limit for receiving the head of a request. For the first request, it starts when the
-    /// connection opens; for later ones, with the first byte of the head.
+    /// Timeout for receiving the request line and headers. It runs from connection setup for the
+    /// first request, and from the first byte for later requests.
     pub header_timeout: Duration,
     /// Time after which an idle connection is closed. It must be longer than the idle timeout of
     /// load balancers, which is usually 60 s. Otherwise they send requests on closed connections.
@@ -48,10 +48,10 @@ pub struct Config {
     pub idle_timeout: Duration,
     /// Grace period for requests in progress at shutdown.
     pub drain_timeout: Duration,
-    /// Timeout of one call to the OM.
+    /// Timeout for a single OM call.
     pub om_timeout: Duration,
-    /// Maximum memory for the bodies of all requests, in bytes. If all of it is in use, an upload
-    /// waits, and fails with `SlowDown` after a timeout.
+    /// Memory limit across all request bodies, in bytes. When it is exhausted, uploads wait, and
+    /// fail with `SlowDown` after a timeout.
     pub upload_memory: usize,
     /// Maximum memory for all responses, in bytes.
     pub response_memory: usize,
@@ -86,7 +86,8 @@ impl Default for Config {
             upload_memory: 128 << 20,
             response_memory: 64 << 20,
             access_logs: AccessLogConfig::default(),
-            // Half of the block client's own defaults, because many uploads share the memory here.
+            // Use half of the block client's default limits, because many concurrent uploads share
+            // the gateway's memory.
             blocks: ClientConfig {
                 lane_bytes: 2 << 20,
                 replay_bytes: 4 << 20,

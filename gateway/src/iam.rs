@@ -25,7 +25,8 @@ use crate::rejections::call_failed;
 
 pub use gateway_core::iam::MAX_BYTES;
 
-/// Timeout of a call to the OM. It is long because STS may first have to ask an identity provider.
+/// Timeout for an OM call. It is generous because STS may first have to contact an identity
+/// provider.
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// Maximum length of an action's name in the audit log. Real names are shorter.
 const MAX_ACTION: usize = 64;
@@ -66,7 +67,7 @@ impl IamRecord {
     }
 }
 
-/// Ids for one request: the id that the client sees, and the ids of the calls to the OM.
+/// IDs for one request: the client-visible request ID and the IDs for its OM calls.
 #[derive(Debug, Clone, Copy)]
 pub struct IamIds {
     pub request: RequestId,
@@ -149,8 +150,8 @@ impl IamEndpoint {
         let mut request =
             RequestHead::without_address(head.method.clone(), &head.uri, head.headers.clone())?;
         let hash = hex::encode(digest(&SHA256, body));
-        // Clients of these services sign the hash of the body, but usually do not send it. If they
-        // do send it, it must be correct.
+        // IAM and STS clients sign the body hash but usually omit its header. If the header is
+        // present, it must match the body.
         match request.headers.get("x-amz-content-sha256") {
             Some(said) if said.as_bytes() != hash.as_bytes() => {
                 return Err(S3Error::from(S3ErrorCode::XAmzContentSHA256Mismatch).into());

@@ -12,7 +12,7 @@ use types::ObjectId;
 
 /// Source of object ids. Each id is assigned only once: every reservation in the log returns a new
 /// range, and only the member that proposed the reservation uses it. A member that loses leadership
-/// keeps its range until it becomes the leader again. A crash wastes the rest of the range, which
+/// keeps its range and resumes using it if re-elected. A crash wastes the rest of the range, which
 /// does not matter with 2^64 ids.
 #[derive(Debug, Clone)]
 pub(crate) struct ObjectIds {
@@ -34,8 +34,8 @@ impl ObjectIds {
         Self { group, shutdown, ranges: Arc::default(), reserving: Arc::default() }
     }
 
-    /// Returns the next id. Waits for the log only if no id is left, for example before the first
-    /// write of a new leader.
+    /// Returns the next id. Waits for the log only if no reserved ids remain, for example before
+    /// the first write of a new leader.
     pub(crate) async fn next(&self, deadline: Instant) -> Result<ObjectId, ProposeError> {
         loop {
             if let Some(id) = self.take(deadline) {

@@ -6,11 +6,10 @@ use rpc::{CallError, NotApplied};
 use tables::StorageFault;
 use types::{Endpoint, GroupId, MemberId};
 
-/// Reason why a log or a state machine cannot be opened.
+/// Error opening a log or state machine.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// The log is damaged: some of its bytes have changed since they were synced. Opening the log
-    /// has not modified it.
+    /// The log is corrupt: synced data has changed on disk. The files were left untouched.
     #[error(
         "{}: damaged at byte {offset}: {what}; inspect it with `trioxide repair wal --dir {}`",
         file.display(),
@@ -19,10 +18,10 @@ pub enum OpenError {
     Damaged { dir: PathBuf, file: PathBuf, offset: u64, what: String },
     /// A segment is missing. `trioxide repair wal` refuses to repair such a log, because it would
     /// have to remove all entries after the gap as well.
-    #[error("{}: the log segment before this one is missing", path.display())]
+    #[error("{}: the preceding log segment is missing", path.display())]
     MissingSegment { path: PathBuf },
     /// The log, the state and the configuration do not match: for example, a log without its state,
-    /// or the directory of another member.
+    /// or a directory that belongs to another member.
     #[error("{group} in {}: {what}", dir.display())]
     Mismatch { dir: PathBuf, group: GroupId, what: String },
     #[error("{what} {}: {source}", path.display())]
@@ -44,7 +43,7 @@ impl OpenError {
     }
 }
 
-/// Reason why a proposal failed or its outcome is unknown.
+/// Error from a proposal that failed or whose outcome is unknown.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     /// Not applied. Contains the leader, if known.
@@ -60,7 +59,7 @@ pub enum ProposeError {
     /// Not applied: the group is not running.
     #[error("the group has stopped: {0}")]
     Stopped(String),
-    #[error("the command has {bytes} bytes, the limit is {max}")]
+    #[error("the command is {bytes} bytes; the limit is {max}")]
     TooLarge { bytes: usize, max: usize },
     /// Not applied: the queue is full.
     #[error("the group is overloaded, retry later")]
@@ -90,13 +89,13 @@ pub enum BootstrapError {
     /// id.
     #[error("the group already has members")]
     AlreadyInitialized,
-    #[error("the given list of members does not contain this member")]
+    #[error("the member list does not include this member")]
     NotAMember,
     #[error("the group has stopped: {0}")]
     Stopped(String),
 }
 
-/// Reason why a membership change failed.
+/// Error from a membership change.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum MembershipError {
     #[error(transparent)]

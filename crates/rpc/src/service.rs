@@ -1,5 +1,5 @@
-//! Calls in untyped form (a method number and encoded bytes), and the macro that generates typed
-//! clients and servers.
+//! Untyped calls (a method number and encoded bytes), and the macro that generates typed clients
+//! and servers.
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -14,7 +14,7 @@ pub struct MethodId {
     pub method: u8,
 }
 
-/// Encoded reply of a service.
+/// Encoded service reply.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reply {
     Done(Bytes),
@@ -34,7 +34,7 @@ pub trait Caller: Send + Sync + 'static {
     /// Resolves when the connection to the service has ended or cannot be established. A process
     /// that dies closes its connections, so this reports its death long before a timeout.
     ///
-    /// For a caller without a connection, the future never resolves.
+    /// The future never resolves for a `Caller` implementation that has no underlying connection.
     async fn disconnected(&self) {
         std::future::pending().await
     }

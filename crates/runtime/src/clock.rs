@@ -16,20 +16,20 @@ pub trait Clock: Send + Sync + fmt::Debug {
     fn now(&self) -> Timestamp;
 
     /// Returns the monotonic time, for measuring durations such as the age of a cached value or the
-    /// remaining time of a lease.
+    /// time left on a lease.
     fn steady(&self) -> SteadyTime;
 
     /// Returns an ID that changes when the machine restarts, but not when only the process
     /// restarts. Two readings of [`Self::steady`] are comparable only if this ID is the same.
     fn boot(&self) -> u64;
 
-    /// Returns how far the machine's own clock is ahead of [`Self::now`]. This is zero unless
-    /// [`Self::now`] returns a time that several machines have agreed on.
+    /// Returns how far the local clock is ahead of [`Self::now`]. Nonzero only when [`Self::now`]
+    /// follows cluster time.
     fn ahead_ms(&self) -> i64 {
         0
     }
 
-    /// Returns whether the clock of another machine disagrees with [`Self::now`].
+    /// Returns whether another machine's clock disagrees with [`Self::now`].
     fn is_disputed(&self) -> bool {
         false
     }
@@ -67,7 +67,7 @@ fn boot_id() -> Option<u64> {
     u64::from_str_radix(&digits, 16).ok()
 }
 
-/// Clocks that move only when a test moves them.
+/// A manually advanced clock for tests.
 #[derive(Debug, Default)]
 pub struct ManualClock {
     wall: AtomicU64,

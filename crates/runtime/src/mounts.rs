@@ -15,9 +15,9 @@ const MOUNTS: &str = "/proc/self/mountinfo";
 /// Mounted file system.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mount {
-    /// Type of the file system, such as `ext4`.
+    /// File system type, such as `ext4`.
     pub kind: String,
-    /// Major and minor number of its device, such as `8:1`.
+    /// Major and minor device numbers, such as `8:1`.
     pub device: String,
     pub options: Vec<String>,
 }
@@ -75,8 +75,8 @@ fn find_missing(path: &Path, fstab: &[u8], mounts: &[u8]) -> Option<PathBuf> {
     };
     let expected = deepest(column(fstab, 1))?;
     let mounted = deepest(column(mounts, 4))?;
-    // The path belongs to the file system with the deepest mount point above it. If fstab lists an
-    // even deeper mount point, nothing is mounted there.
+    // The path resides on the mount with the longest matching prefix. If fstab lists a longer
+    // match, that file system is not mounted.
     (expected.components().count() > mounted.components().count()).then_some(expected)
 }
 

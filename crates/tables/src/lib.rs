@@ -1,4 +1,4 @@
-//! Ordered key-value tables: the storage that a core reads and writes.
+//! Ordered key-value tables, the storage interface for the state machine cores.
 //!
 //! A core's `apply` gets `&mut impl WriteTables` and no other access to storage. `raft-node`
 //! implements the traits for its tables in memory and in redb, and tests use [`MemoryTables`]. Rows
@@ -10,7 +10,7 @@ mod record;
 pub use memory::MemoryTables;
 pub use record::{decode, encode};
 
-/// Table of a core. Its number is part of the stored data and must never be reused. Its name is
+/// Identifies a state machine table. The number is persisted and must never be reused; the name is
 /// only for display.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Table {
@@ -34,7 +34,7 @@ pub enum Visit {
     Stop,
 }
 
-/// Callback for one row, with its key and value. It returns the next step of the scan.
+/// Per-row callback. Receives the key and value, and returns the scan's next step.
 pub type Visitor<'a> = dyn FnMut(&[u8], &[u8]) -> Result<Visit, StorageFault> + 'a;
 
 pub trait ReadTables {

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-/// A precondition that failed. The error response names it.
+/// A failed precondition, as reported in the error response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[cbor(index_only)]
 pub enum Precondition {
@@ -30,7 +30,7 @@ pub enum Precondition {
 }
 
 impl Precondition {
-    /// Returns the equivalent condition on the source of a copy or rename.
+    /// Returns the equivalent precondition for a copy or rename source.
     #[must_use]
     pub fn of_source(self) -> Self {
         match self {

@@ -29,17 +29,17 @@ use search::{LeaderSearch, PUT_TRY_MIN};
 /// Error for a block that could not be written. No object refers to this block, so it can be
 /// deleted.
 #[derive(Debug, thiserror::Error)]
-#[error("block on {pipeline} failed: {cause}")]
+#[error("cannot write a block to {pipeline}: {cause}")]
 pub struct BlockFailed {
-    /// Pipeline of the block. The caller should avoid this pipeline for a while when it requests
-    /// another block.
+    /// The failed block's pipeline. The caller should avoid this pipeline for a while when it
+    /// requests another block.
     pub pipeline: PipelineId,
     pub cause: BlockFailure,
     pub replay: Replay,
 }
 
-/// Reason why a block could not be written. In all cases, the caller can write the data to another
-/// block if `BlockFailed::replay` still contains it.
+/// Cause of a failed block write. The caller can always retry with another block, provided that
+/// `BlockFailed::replay` still holds the data.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BlockFailure {
     #[error("too few replicas accepted the data; last error: {0}")]
@@ -62,17 +62,17 @@ impl BlockFailure {
     }
 }
 
-/// Data of a block that failed.
+/// Data retained from a failed block write.
 #[derive(Debug)]
 pub enum Replay {
-    /// All bytes, in order. They can be pushed into the writer of another block.
+    /// All bytes, in order. They can be pushed into another block's writer.
     Whole(Vec<Bytes>),
-    /// The data was not kept, usually because the block was too large. Only the client that uploads
-    /// it can send it again.
+    /// The data was not kept, usually because the block was too large. Only the uploading client
+    /// can resend it.
     Lost,
 }
 
-/// Writer of one block. If it is dropped without [`Self::finish`], the replicas discard the data
+/// Writes a single block. If it is dropped without [`Self::finish`], the replicas discard the data
 /// that they received.
 #[derive(Debug)]
 pub struct BlockWriter {
@@ -122,22 +122,22 @@ impl BlockWriter {
         self.summer.length()
     }
 
-    /// Returns the number of bytes that the block can still hold.
+    /// Returns the block's remaining capacity in bytes.
     pub fn remaining(&self) -> u64 {
         self.location.length.saturating_sub(self.length())
     }
 
-    /// Frees the data that is kept for a replay. If the block fails later, its data cannot be
-    /// written to another block. Does nothing before the first byte is sent, because the kept data
-    /// is then the only copy.
+    /// Frees the replay buffer. If the block fails later, its data cannot be written to another
+    /// block. Does nothing before the first byte is sent, because the buffer then holds the only
+    /// copy.
     pub fn forget_replay(&mut self) {
         if matches!(self.phase, Phase::Streaming(_)) {
             self.replay = Replay::Lost;
         }
     }
 
-    /// Writes bytes from the front of `data` until the block is full, and removes them from `data`.
-    /// Waits until a majority of the lanes has room for them.
+    /// Consumes bytes from `data` until the block is full. Waits until a majority of the replica
+    /// streams have buffer space.
     pub async fn push(&mut self, data: &mut Bytes) -> Result<(), BlockFailed> {
         let remaining = usize::try_from(self.remaining()).unwrap_or(usize::MAX);
         let mut taken = data.split_to(data.len().min(remaining));
@@ -271,7 +271,7 @@ impl BlockWriter {
         let replicas = &self.location.replicas;
         let cx = CallContext::local(self.request, config.put_timeout);
         let call = |at: usize, replica: &Replica| {
-            // A replica that does not respond must not use up the time for the others.
+            // An unresponsive replica must not consume the whole deadline.
             let deadline =
                 cx.deadline.min(Instant::now() + cx.remaining().div_f32(2.0).max(PUT_TRY_MIN));
             let (replica, cx, put) =
@@ -339,7 +339,8 @@ struct Streaming {
     length: u64,
     /// Remaining time budget for waiting on slow replicas of this block.
     lag_budget: Duration,
-    /// Time after which the block fails if fewer than a majority of its replicas accept more data.
+    /// Stall timeout: the write fails if it cannot make progress on a majority of the replicas for
+    /// this long.
     stall: Duration,
     hints: Arc<DatanodeHints>,
 }

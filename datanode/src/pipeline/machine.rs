@@ -1,8 +1,7 @@
-//! State machine of a pipeline: applies the entries of its log to containers on one disk.
+//! Pipeline state machine: applies log entries to the containers on one disk.
 //!
-//! A failed disk must not stop the other disks of the process. The pipelines on that disk return a
-//! failure for every entry and never flush again. The log keeps their entries, and the SCM replaces
-//! the pipelines.
+//! A disk failure must not affect the other disks. Pipelines on the failed disk fail every entry
+//! and never flush again. Their entries stay in the log, and the SCM replaces the pipelines.
 //!
 //! A state machine also stops when its disk has no space for an entry: either for the data of a
 //! small block, or for a short record that did not fit even after the ballast was released. That
@@ -39,7 +38,7 @@ pub(crate) struct Inner {
     pub(crate) disk: Arc<Disk>,
     pub(crate) store: Arc<Store>,
     pub(crate) services: Reconcilers,
-    /// Row of the pipeline as it is stored in the index.
+    /// The pipeline's row, as stored in the index.
     row: Mutex<GroupRow>,
     pub(super) applied: Mutex<Progress>,
     pub(super) applied_bytes: AtomicU64,
@@ -81,7 +80,7 @@ impl PipelineMachine {
         })))
     }
 
-    /// Returns why the state machine has stopped, or `None` while it applies entries.
+    /// Returns why the state machine has stopped, or `None` if it is still running.
     pub(crate) fn failure(&self) -> Option<String> {
         self.disk.failure().or_else(|| self.stopped.get().map(ToString::to_string))
     }
@@ -104,8 +103,7 @@ impl PipelineMachine {
         }
     }
 
-    /// Returns the log index up to which all entries are durable on the disk. They are not
-    /// replayed.
+    /// Returns the last durable log index. Entries up to this index are not replayed.
     pub(super) fn durable_index(&self) -> u64 {
         self.row.lock().index
     }
@@ -205,7 +203,7 @@ impl PipelineMachine {
         Ok(answers)
     }
 
-    /// Returns the container, and creates it if necessary. Returns `None` if it belongs to another
+    /// Returns the container, creating it if necessary. Returns `None` if it belongs to another
     /// pipeline.
     pub(super) fn own_container(
         &self,

@@ -32,9 +32,9 @@ use crate::{Config, rebuild_index};
 enum Op {
     /// Small block that is stored in its log entry.
     Put(u8, u32),
-    /// Data of a large block, and whether its commit follows.
+    /// Streams a large block. The flag says whether the block is then committed.
     Stream(u8, u32, bool),
-    /// Stream that is interrupted.
+    /// Interrupted stream.
     Break(u8, u32),
     /// Commit of a block whose data was sent only to the other replicas.
     Missing(u8),
@@ -49,7 +49,7 @@ enum Op {
     /// Flush in which one step fails, either for lack of space or with an I/O error. After an I/O
     /// error, the process exits.
     FailingFlush(Step, usize, Failure),
-    /// Small block for which the disk has no space. If the flag is set, the process is killed and
+    /// Writes a small block to a full disk. If the flag is set, the process is then killed and
     /// restarted. Otherwise, the pipeline resumes.
     NoSpace(u8, u32, bool),
 }
@@ -303,8 +303,7 @@ impl<'a> Disk<'a> {
     }
 }
 
-/// Returns a state machine that continues from the disk's last flush, and the log index of that
-/// flush.
+/// Returns a state machine restored from the disk's last flush, along with the flushed log index.
 fn machine(store: &Arc<Store>) -> (PipelineMachine, u64) {
     let disk = Arc::clone(&store.disks[0]);
     let fresh = GroupRow {
@@ -333,7 +332,7 @@ async fn run(dir: &Path, ops: Vec<Op>) {
     let mut disk = Disk::open(dir, &[]);
     for (step, op) in ops.into_iter().enumerate() {
         // Each step writes different data, even for the same block. A gateway that abandoned a
-        // write may write other data for the block later, and only one version is committed.
+        // write may write different data for the block later, and only one version is committed.
         let bytes =
             |local: u8, size: u32| content(u64::from(local) + 100 * step as u64, size as usize);
         match op {
@@ -487,7 +486,7 @@ async fn run(dir: &Path, ops: Vec<Op>) {
     );
 }
 
-/// Runs histories that failed in the past.
+/// Regression test: replays histories that once failed.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn known_histories_keep_exactly_the_acknowledged_blocks() {
     let histories = [

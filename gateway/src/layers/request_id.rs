@@ -1,5 +1,4 @@
-//! Gives each request an id, which appears in the response, in log lines, and in calls to other
-//! roles.
+//! Assigns each request an id, which appears in the response, in log lines, and in internal RPCs.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -55,7 +54,7 @@ where
     }
 }
 
-/// Adds the ids of the request and of this gateway to the response.
+/// Adds the request ID and host ID to the response.
 pub(crate) struct NameResponse(Arc<Exchange>);
 
 impl ResponseChange for NameResponse {

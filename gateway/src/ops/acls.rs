@@ -15,7 +15,7 @@ use crate::context::OpContext;
 use crate::operation::S3Request;
 use crate::rejections::{call_failed, no_such_key};
 
-/// Maximum size of a document. Enough for a hundred grants with names of typical length.
+/// Maximum document size. Enough for a hundred grants with names of typical length.
 const MAX_ACL_BODY: usize = 128 << 10;
 
 pub(super) async fn get(
@@ -55,7 +55,7 @@ fn refused(cx: &OpContext, bucket: &BucketPath, of: &AclTarget, rejected: AclRej
             unreadable_version(key, version, marker)
         }
         (AclRejected::Changed, _) => S3ErrorCode::OperationAborted.into(),
-        // A bucket has no keys or versions, so these errors cannot occur.
+        // Key and version errors cannot occur when the target is a bucket.
         (
             AclRejected::NoSuchKey | AclRejected::NoSuchVersion | AclRejected::DeleteMarker(_),
             None,
@@ -63,7 +63,7 @@ fn refused(cx: &OpContext, bucket: &BucketPath, of: &AclTarget, rejected: AclRej
     }
 }
 
-/// New ACL in a request, either from the headers or from the body.
+/// The ACL to set, taken from either the request headers or the body.
 #[derive(Debug)]
 pub(super) struct NewAcl {
     plan: PayloadPlan,

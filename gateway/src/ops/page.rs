@@ -1,4 +1,4 @@
-//! Pages of keys, for the three operations that list keys.
+//! Pagination shared by the three key listing operations.
 
 use gateway_core::S3Error;
 use gateway_core::listing::{ListScope, PageStart};
@@ -12,7 +12,7 @@ use super::head_bucket::get_bucket;
 use crate::context::OpContext;
 use crate::rejections::call_failed;
 
-/// A page, and where the next one begins.
+/// A listing page and the cursor for the next page.
 pub(super) struct Page {
     pub(super) listed: Listed<ListedObject>,
     /// Last key or common prefix of the page. `None` if the page is the last one.

@@ -1,4 +1,4 @@
-//! Executes the commands of the OM protocol.
+//! Executes OM protocol commands.
 
 use std::sync::Arc;
 
@@ -46,7 +46,8 @@ impl FrontEnd {
         Ok(Response { trace_id, ..response })
     }
 
-    /// Refuses a command that has not been decoded. Returns the same as [`Self::answer`].
+    /// Rejects a command without decoding it. The return value has the same meaning as in
+    /// [`Self::answer`].
     pub(super) fn refuse(
         self: &Arc<Self>,
         caller: &Caller,
@@ -153,7 +154,7 @@ fn http_status(status: Status) -> u16 {
     }
 }
 
-/// Names in a request, for the audit log.
+/// Resource names extracted from a request for the audit log.
 #[derive(Debug, Default)]
 struct Names {
     bucket: Option<String>,

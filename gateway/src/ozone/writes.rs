@@ -1,4 +1,4 @@
-//! Files that clients are writing.
+//! Files open for writing.
 //!
 //! A client writes *visible blocks*: it requests one, sends chunks for it, and commits them
 //! periodically (PutBlock). After an error, it requests another visible block and sends the
@@ -51,12 +51,11 @@ use crate::ops::Sealing;
 /// Idle timeout of an open encrypted file. It is shorter than for other files, because an encrypted
 /// file cannot release its memory while idle.
 const IDLE_ENCRYPTED: Duration = Duration::from_secs(3600);
-/// Time after which the bytes of an idle file are flushed to the datanodes, which frees the memory
-/// that the file holds.
+/// Idle time after which a file's buffered data is flushed to the datanodes to free memory.
 const IDLE_SEGMENT: Duration = Duration::from_secs(20);
 const LOOK_EVERY: Duration = Duration::from_secs(10);
-/// Maximum number of idle files that are flushed or abandoned at the same time. It is large enough
-/// that files on a slow datanode rarely delay all others.
+/// Maximum number of idle files that are flushed or abandoned concurrently. It is large enough that
+/// files on a slow datanode rarely hold up the rest.
 const MAX_CLOSING: usize = 32;
 /// Maximum number of open files on one gateway. Each takes a few hundred bytes.
 const MAX_OPEN: usize = 100_000;
@@ -66,7 +65,7 @@ const MAX_COMMITTED: usize = 10_000;
 /// Maximum time that an out-of-order chunk waits for the chunks that precede it.
 const ORDER_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Files that are open on this gateway, keyed by the number that identifies them in the protocol.
+/// Files open for writing on this gateway, keyed by their client-visible session ID.
 pub(super) struct OpenFiles {
     open: Mutex<BTreeMap<u64, Arc<OpenFile>>>,
     /// Recently committed files, each with the access key that wrote it.
@@ -85,7 +84,7 @@ pub(super) struct OpenFile {
     bucket: BucketPath,
     key: ObjectKey,
     condition: WriteCondition,
-    /// Directory that must still exist at the commit.
+    /// Parent directory, which must still exist at commit time.
     parent: Option<ObjectId>,
     used: Mutex<Instant>,
     /// Time after which the file is abandoned if it receives no requests.
@@ -98,14 +97,14 @@ pub(super) struct OpenFile {
 struct FileState {
     opened: OpenedKey,
     sealing: Option<Sealing>,
-    /// The visible blocks, each with its committed length and the stored blocks that contain its
-    /// bytes.
+    /// The client-visible blocks, each with its committed length and the stored blocks that contain
+    /// its bytes.
     blocks: Vec<VisibleBlock>,
-    /// Bytes of the last visible block that have not been committed yet.
+    /// Uncommitted data in the last client-visible block.
     segment: Option<Segment>,
     /// Whether bytes of an encrypted file were lost. Such a file can never be committed.
     is_lost: bool,
-    /// Message about the quota that a write would have exceeded.
+    /// Error message recorded when a write would have exceeded a quota.
     quota_exceeded: Option<String>,
 }
 
@@ -117,21 +116,21 @@ struct VisibleBlock {
 
 struct Segment {
     sink: BlockSink,
-    /// End of the written bytes, as an offset in the visible block.
+    /// Offset in the client-visible block just past the last byte written.
     end: u64,
 }
 
-/// Reason why a chunk or a PutBlock failed. After [`Self::Failed`], the client requests another
-/// block.
+/// Reason why a WriteChunk or PutBlock request failed. After [`Self::Failed`], the client requests
+/// another block.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum WriteError {
     #[error("the file is not open on this gateway")]
     NotOpen,
-    #[error("the chunk does not follow the previous ones")]
+    #[error("the chunk is out of sequence")]
     Order,
-    #[error("cannot write the bytes: {0}")]
+    #[error("cannot write the data: {0}")]
     Failed(String),
-    #[error("the bytes of an encrypted file were lost; write the file again")]
+    #[error("encrypted file data was lost; write the file again")]
     Lost,
 }
 
@@ -155,7 +154,7 @@ impl OpenFiles {
         self.open.lock().remove(&session)
     }
 
-    /// Returns the files that have had no request for `IDLE_SEGMENT`.
+    /// Returns the files that have been idle for `IDLE_SEGMENT`.
     fn idle(&self) -> Vec<(u64, Arc<OpenFile>)> {
         let files = self.open.lock();
         files
@@ -165,7 +164,7 @@ impl OpenFiles {
             .collect()
     }
 
-    /// Removes a file if it has had no request for `max_idle`. Returns whether it was removed.
+    /// Removes a file if it has been idle for `max_idle`. Returns whether it was removed.
     fn remove_idle(&self, session: u64) -> bool {
         let mut files = self.open.lock();
         let is_idle = files.get(&session).is_some_and(|file| file.idle_time() >= file.max_idle);
@@ -174,7 +173,7 @@ impl OpenFiles {
 }
 
 /// Abandons files whose clients have disappeared, so that their blocks are freed. For other idle
-/// files, frees only the memory that they hold.
+/// files, only flushes their buffers.
 pub(super) async fn close_idle(front: &FrontEnd, shutdown: &Shutdown) {
     let sweeps = stream::repeat(()).then(move |()| async move {
         tokio::time::sleep(LOOK_EVERY).await;
@@ -191,7 +190,7 @@ pub(super) async fn close_idle(front: &FrontEnd, shutdown: &Shutdown) {
     close_all(sweeps.take_until(shutdown.started()), close).await;
 }
 
-/// Closes the files that each sweep finds, at most [`MAX_CLOSING`] at a time. A few slow files
+/// Closes the idle files found by each sweep, at most [`MAX_CLOSING`] at a time. A few slow files
 /// delay neither the other files nor the next sweep.
 async fn close_all<F, C: Future<Output = ()>>(
     sweeps: impl Stream<Item = Vec<F>>,
@@ -212,19 +211,20 @@ impl OpenFile {
         self.used.lock().elapsed()
     }
 
-    /// Ends the current block, unless a request is using the file. The stream of an encrypted file
-    /// cannot be resumed, so such a file keeps its memory.
+    /// Closes the current block, unless a request is using the file. The stream of an encrypted
+    /// file cannot be resumed, so such a file keeps its memory.
     async fn release_memory(&self) {
         let Ok(mut state) = self.state.try_lock() else { return };
         if state.sealing.is_none()
             && let Err(error) = state.flush().await
         {
-            // The client learns of the failure from its next request, and sends the bytes again.
-            debug!(%error, "cannot write the last bytes of an idle file");
+            // The client sees the failure on its next request and resends the data.
+            debug!(%error, "cannot flush an idle file");
         }
     }
 
-    /// Writes a chunk of a visible block. Chunks may arrive in any order, and more than once.
+    /// Writes a chunk of a client-visible block. Chunks may arrive in any order, and more than
+    /// once.
     pub(super) async fn write(
         &self,
         cx: &OpContext,
@@ -241,11 +241,12 @@ impl OpenFile {
             let end = state.end(block)?;
             let chunk_end = offset.checked_add(data.len() as u64).ok_or(WriteError::Order)?;
             if chunk_end <= end {
-                // The client has sent this chunk before.
+                // Duplicate chunk.
                 return Ok(());
             }
             if block + 1 < state.blocks.len() {
-                // The client has given up on this block. Its late chunks must not reach the next.
+                // The client has abandoned this block. Chunks that arrive late must not end up in
+                // the next block.
                 return Err(WriteError::Order);
             }
             if offset == end {
@@ -261,7 +262,7 @@ impl OpenFile {
         }
     }
 
-    /// Makes the first `length` bytes of a visible block durable.
+    /// Makes the first `length` bytes of a client-visible block durable.
     pub(super) async fn put_block(&self, block: usize, length: u64) -> Result<(), WriteError> {
         let mut state = self.state.lock().await;
         if state.blocks.get(block).is_some_and(|block| block.committed >= length) {
@@ -278,8 +279,7 @@ impl OpenFile {
 }
 
 impl FileState {
-    /// Returns the offset at which the bytes of a visible block end. Only the last block can still
-    /// grow.
+    /// Returns a client-visible block's end offset. Only the last block can still grow.
     fn end(&self, block: usize) -> Result<u64, WriteError> {
         if self.is_lost {
             return Err(WriteError::Lost);
@@ -336,7 +336,7 @@ impl FileState {
         }
     }
 
-    /// Ends the current stored block, which makes its bytes durable on the datanodes.
+    /// Closes the current stored block, which makes its bytes durable on the datanodes.
     async fn flush(&mut self) -> Result<(), WriteError> {
         let Some(mut segment) = self.segment.take() else { return Ok(()) };
         self.is_lost = self.sealing.is_some();
@@ -353,10 +353,10 @@ impl FileState {
         }
     }
 
-    /// Adds a visible block. The uncommitted bytes of the previous block are discarded, and the
-    /// client sends them again. An encrypted file keeps these bytes instead, and the client
-    /// continues after them. Stored blocks that are no longer needed are freed when the file is
-    /// committed or abandoned.
+    /// Starts a new client-visible block. The uncommitted bytes of the previous block are
+    /// discarded, and the client sends them again. An encrypted file keeps these bytes instead, and
+    /// the client continues after them. Stored blocks that are no longer needed are freed when the
+    /// file is committed or abandoned.
     fn add_block(&mut self) -> usize {
         if self.sealing.is_none() {
             self.segment = None;
@@ -370,8 +370,8 @@ impl FileState {
         self.blocks.len() - 1
     }
 
-    /// Returns the stored blocks of a file whose visible blocks have these lengths. Returns `None`
-    /// if the lengths do not match the committed bytes.
+    /// Maps the lengths of a file's client-visible blocks to its stored blocks. Returns `None` if
+    /// the lengths do not match the committed bytes.
     fn cut(&self, lengths: &[(usize, u64)]) -> Option<Vec<CommittedBlock>> {
         if self.sealing.is_some() {
             // An encrypted file cannot be truncated.
@@ -437,7 +437,7 @@ impl Command<'_> {
         Ok(FileCreated { info: Some(info), session: Some(session), version: Some(0) })
     }
 
-    /// Opens a key for `ozone sh key put`, which replaces an existing one.
+    /// Opens a key for `ozone sh key put`, which overwrites any existing key.
     pub(super) async fn create_key(&self, args: KeyArgs) -> Result<KeyCreated, Refusal> {
         let bucket = self.bucket(&args.volume, &args.bucket).await?;
         let key = if bucket.has_directories() {
@@ -577,7 +577,7 @@ impl Command<'_> {
         }
         let blocks = state.cut(&lengths).filter(|_| args.size.is_none_or(|said| said == size));
         let blocks = blocks.ok_or_else(|| {
-            Refusal::new(Status::InvalidRequest, "the lengths do not match the written bytes")
+            Refusal::new(Status::InvalidRequest, "block lengths do not match the written data")
         })?;
         let commit = OmCommit {
             by: self.cx.by(),
@@ -594,7 +594,7 @@ impl Command<'_> {
         };
         drop(state);
         let committed = self.cx.om().commit_key(self.cx.call(), commit).await;
-        // After a temporary failure, the client may commit again.
+        // After a transient failure, the client may retry the commit.
         if matches!(committed, Ok(_) | Err(CallError::Rejected(_))) {
             self.front.files.remove(session);
         }
@@ -604,13 +604,13 @@ impl Command<'_> {
         committed.map(|_| Empty {}).map_err(commit_refused)
     }
 
-    /// Returns the location to which a client writes a visible block. It is always this gateway.
+    /// Returns the write location for a client-visible block, which always points at this gateway.
     fn write_location(&self, session: u64, block: usize) -> KeyLocation {
         self.location(session, block as u64, WRITE_BLOCK, None)
     }
 }
 
-/// Returns the number and length of a visible block in a commit.
+/// Returns the index and length of a client-visible block listed in a commit request.
 fn visible_block(session: u64, location: &KeyLocation) -> Option<(usize, u64)> {
     let position = location.block.position;
     let block = usize::try_from(position.local).ok()?;

@@ -1,4 +1,4 @@
-//! Management of accounts while the cluster is running, and account-wide settings.
+//! Runtime account management and account-wide settings.
 
 use bucket_config::PublicAccessBlock;
 use minicbor::{Decode, Encode};
@@ -41,7 +41,7 @@ pub struct CreatedAccount {
 pub struct UpdateAccount {
     #[n(0)]
     pub by: Requester,
-    /// Number or id of the account.
+    /// Account number or id.
     #[n(1)]
     pub account: String,
     #[n(2)]
@@ -59,7 +59,7 @@ pub struct UpdateAccount {
 pub struct DeleteAccount {
     #[n(0)]
     pub by: Requester,
-    /// Number or id of the account.
+    /// Account number or id.
     #[n(1)]
     pub account: String,
 }
@@ -77,7 +77,7 @@ pub enum AccountRejected {
     #[error(transparent)]
     Invalid(#[n(0)] EnsureUserRejected),
     #[n(3)]
-    #[error("no other administrator of the cluster has an access key")]
+    #[error("no other cluster administrator has an access key")]
     LastAdministrator,
     #[n(4)]
     #[error("the account still has {0}")]
@@ -87,7 +87,7 @@ pub enum AccountRejected {
     Exists,
 }
 
-/// Names of an account.
+/// The names that identify an account.
 pub(crate) struct AccountNames<'a> {
     pub(crate) user: &'a DisplayUser,
     pub(crate) email: Option<&'a str>,
@@ -107,14 +107,16 @@ impl AccountNames<'_> {
         }
         // Account numbers have 12 digits. An id must not look like the number of another account.
         if is_number(id) {
-            return invalid("user id: must not be a 12-digit number, like an account number");
+            return invalid(
+                "user id: must not be a 12-digit number (reserved for account numbers)",
+            );
         }
         check_display_name(&self.user.display_name)?;
         self.email.map_or(Ok(()), check_email)?;
         // In an ARN, a volume can take the place of the AWS account number, so the two must be
         // distinguishable.
         if self.volume.is_some_and(|volume| is_number(volume.as_str())) {
-            return invalid("volume: must not be a 12-digit number, like an account number");
+            return invalid("volume: must not be a 12-digit number (reserved for account numbers)");
         }
         Ok(())
     }
@@ -140,8 +142,8 @@ fn check_email(email: &str) -> Result<(), EnsureUserRejected> {
 const RESERVED: [&str; 3] = ["anonymous", "system", "log-delivery"];
 
 impl CreateAccount {
-    /// Checks that the names follow the rules for accounts in the configuration, and that the id
-    /// can be used in policies and paths.
+    /// Applies the same name validation as for accounts in the configuration file, and also checks
+    /// that the id is usable in policies and paths.
     pub fn check(&self) -> Result<(), AccountRejected> {
         let id = &self.user.id.0;
         let is_plain =
@@ -173,7 +175,7 @@ impl UpdateAccount {
 pub struct GetAccountBlock {
     #[n(0)]
     pub by: Requester,
-    /// Number or id of the account.
+    /// Account number or id.
     #[n(1)]
     pub account: String,
 }

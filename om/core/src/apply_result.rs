@@ -2,17 +2,17 @@
 
 use tables::StorageFault;
 
-/// Reason why a command or query returns no reply.
+/// Error returned by a command or query.
 #[derive(Debug, Clone)]
 pub enum ApplyError<R> {
     /// The request was rejected. All members reject it for the same reason.
     Rejected(R),
-    /// This member cannot continue.
+    /// A storage fault, which is fatal to this cluster member.
     Fault(StorageFault),
 }
 
 impl<R> ApplyError<R> {
-    /// Converts a rejection. A fault stays the same.
+    /// Maps a rejection, leaving a fault untouched.
     pub fn map_rejection<S>(self, convert: impl FnOnce(R) -> S) -> ApplyError<S> {
         match self {
             Self::Rejected(rejected) => ApplyError::Rejected(convert(rejected)),
@@ -24,10 +24,11 @@ impl<R> ApplyError<R> {
 /// Result of a command or query. The `?` operator propagates both rejections and faults.
 pub type ApplyResult<T, R> = Result<T, ApplyError<R>>;
 
-/// A reply or a rejection, on which all members agree. The outer error is a fault of this member.
+/// The inner result is the reply or rejection, which is identical on every replica. The outer error
+/// is a local storage fault.
 pub type Outcome<T, R> = Result<Result<T, R>, StorageFault>;
 
-/// Separates rejections, on which all members agree, from faults.
+/// Separates deterministic rejections from storage faults.
 pub fn outcome<T, R>(applied: ApplyResult<T, R>) -> Outcome<T, R> {
     match applied {
         Ok(answer) => Ok(Ok(answer)),

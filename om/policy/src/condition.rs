@@ -1,4 +1,4 @@
-//! Conditions of a statement: an operator, a key, and a list of values, at least one of which must
+//! Statement conditions: an operator, a key, and a list of values, at least one of which must
 //! match.
 //!
 //! The rules follow the AWS documentation. An absent key matches no value. A condition on it
@@ -67,7 +67,7 @@ enum Operator {
     Null,
 }
 
-/// Values of a condition, parsed as its operator requires.
+/// A condition's values, parsed into the type its operator expects.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum ConditionValues {
     Equal(Vec<Template>),
@@ -132,7 +132,7 @@ fn operator(text: &str) -> Option<(Quantifier, Operator, bool, bool)> {
     Some((quantifier, operator, is_negated, if_exists))
 }
 
-/// Parses all conditions of a statement. All of them have to hold.
+/// Parses a statement's conditions, all of which must hold.
 pub(super) fn parse(
     value: &Json,
     has_variables: bool,
@@ -148,8 +148,8 @@ pub(super) fn parse(
         for (key_text, values) in keys {
             let key = Key::parse(key_text).filter(|key| kind.knows(key));
             let key = key.ok_or_else(|| MalformedPolicy::ConditionKey(key_text.clone()))?;
-            // Reject a key that appears twice with different capitalization. A reader would
-            // probably notice only one of the two conditions.
+            // Reject a key that appears twice with different capitalization. Someone reviewing the
+            // policy would probably notice only one of the two conditions.
             let is_repeated =
                 conditions.iter().skip(from).any(|known: &Condition| known.key == key);
             if is_repeated {
@@ -224,7 +224,7 @@ impl ConditionValues {
         }
     }
 
-    /// Returns whether one of the values matches.
+    /// Returns whether any value matches.
     fn fits(&self, context_value: &ContextValue<'_>, context: &Context<'_>) -> bool {
         let length = if let ContextValue::Text(text) = context_value { text.len() } else { 0 };
         if !context.spend(length + VALUE * self.len()) {
@@ -335,7 +335,7 @@ impl Condition {
                 properties.iter().any(|context_value| fits(context_value) != self.is_negated)
             }
             Quantifier::None if properties.is_empty() => self.if_exists || self.is_negated,
-            // Without a quantifier, a key with several values matches if any of them does.
+            // Without a quantifier, a multivalued key matches if any of its values does.
             Quantifier::None => properties.iter().any(fits) != self.is_negated,
         }
     }
@@ -379,7 +379,8 @@ impl Condition {
             ConditionValues::Equal(values) | ConditionValues::EqualIgnoreCase(values) => {
                 values.iter().all(|value| value.fixed().is_some())
             }
-            // `AROA…:*` is fixed, too: it matches all sessions of one role.
+            // `AROA…:*` also counts as a fixed set of callers, because it matches only one role's
+            // sessions.
             ConditionValues::Like(patterns) if *name == KeyName::UserId => {
                 patterns.iter().all(Pattern::is_sessions_of_one_role)
             }

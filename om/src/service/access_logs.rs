@@ -1,5 +1,5 @@
-//! Access logs: lists the buckets that have one, and checks who may configure them. The gateways
-//! write the logs.
+//! Access logging: lists the buckets that have it enabled, and authorizes configuration changes.
+//! The gateways write the logs.
 
 use bucket_config::LoggingConfiguration;
 use om_access::{AuthzContext, Denied, Identity, LogSource, RequestProperties};
@@ -46,11 +46,12 @@ impl OmService {
             .await
     }
 
-    /// Refuses a target in another account if the log delivery service may not write to it.
+    /// Rejects a cross-account target bucket that the log delivery service is not allowed to write
+    /// to.
     ///
-    /// A target in the same account is not checked: as in AWS, its owner may enable logging before
-    /// adding the policy that lets the log delivery service write. The permission is checked again
-    /// at each delivery. If the target does not exist, the command reports that.
+    /// Skips the check if the target bucket is in the same account: as in AWS, the owner may enable
+    /// logging before granting write access to the log delivery service. Every delivery is still
+    /// authorized. A missing target bucket is reported by the command.
     pub(super) fn check_log_target(
         &self,
         tables: &dyn ReadTables,

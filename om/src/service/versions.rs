@@ -1,4 +1,4 @@
-//! Versioning of buckets, and the locks and tags of individual versions.
+//! Bucket versioning, and per-version locks and tags.
 
 use om_access::{Action, Target};
 use om_api as api;
@@ -22,7 +22,7 @@ pub(super) fn granted(asked: Bypass, may: impl FnOnce(Action) -> bool) -> Bypass
     }
 }
 
-/// Adds the values from the request body that policies can check.
+/// Exposes values from the request body to policy conditions.
 fn describe<'r>(change: &'r api::VersionChange, entry: &mut BucketAccess<'r>) {
     match change {
         api::VersionChange::Tags(tags) => {
@@ -130,7 +130,8 @@ impl OmService {
                 let mut entry = self.open::<Rejected>(tables, &request.by, &request.bucket)?;
                 describe(&request.change, &mut entry);
                 let row = if action == Action::PutObject {
-                    // A requester who can replace the object can also change its modification time.
+                    // Permission to overwrite the object also covers changing its modification
+                    // time.
                     entry.allow_replacing::<Rejected>(tables, action, &request.key)?;
                     namespace::version(tables, entry.bucket.id, &request.key, request.version)?
                 } else {

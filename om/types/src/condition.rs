@@ -1,4 +1,4 @@
-//! Conditions on writes, on reads and on the source of a copy.
+//! Preconditions for writes, reads and copy sources.
 
 use minicbor::{Decode, Encode};
 use types::{ETag, Precondition, Timestamp};
@@ -32,8 +32,7 @@ pub enum ConditionFailed {
 }
 
 impl WriteCondition {
-    /// Returns whether the outcome reveals properties of the object, and not just whether it
-    /// exists.
+    /// Returns whether evaluating the condition reveals more about the object than its existence.
     pub fn probes(&self) -> bool {
         matches!(self, Self::IfMatch(_) | Self::IfNoneMatch(_))
     }
@@ -56,7 +55,7 @@ impl WriteCondition {
     }
 }
 
-/// Conditions on a read or on the source of a copy.
+/// Preconditions for a read or a copy source.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
 pub struct ReadConditions {
     /// The ETag must be one of these. An empty list means `*`, which every object matches.

@@ -4,7 +4,7 @@
 //! The view exists only in memory, and is empty when a leader is elected. A datanode counts as
 //! healthy only after it has sent a full report. Decisions that could delete the last copy of a
 //! block wait until the view [is complete](Nodes::is_complete). Time is the uptime of this process,
-//! which never jumps or goes back, so changing the wall clock cannot make a datanode look dead.
+//! which is monotonic, so changing the wall clock cannot make a datanode look dead.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,10 +14,10 @@ use crate::rows::{DatanodeRow, superseded};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HealthPolicy {
-    /// Time without heartbeats after which a datanode gets no new pipelines, blocks or replicas.
+    /// Heartbeat timeout after which a datanode is no longer assigned new pipelines, blocks or
+    /// replicas.
     pub stale_after: Millis,
-    /// Time without heartbeats after which the replicas of a datanode are re-created on other
-    /// datanodes.
+    /// Heartbeat timeout after which a datanode is declared dead and its data is re-replicated.
     pub dead_after: Millis,
 }
 
@@ -36,7 +36,7 @@ pub enum ReplicaPhase {
     /// Closed unilaterally by the datanode. The replica contains all commits up to its commit
     /// index.
     QuasiClosed,
-    /// The replica may be missing blocks that its datanode cannot identify.
+    /// The replica may be missing blocks, but its datanode cannot tell which.
     Unhealthy,
 }
 
@@ -114,7 +114,7 @@ pub enum Scope {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HeartbeatOutcome {
-    /// The heartbeat is from a different process than the previous heartbeat with this id.
+    /// The previous heartbeat with this datanode id came from a different process.
     OtherProcess,
     Accepted {
         /// Pipelines or replicas changed, so plans may change too.
@@ -155,7 +155,7 @@ impl ClusterView {
         Self { policy, began: now, now, datanodes: BTreeMap::new(), replicas: BTreeMap::new() }
     }
 
-    /// Advances the time. It never goes back.
+    /// Advances the view's clock monotonically.
     pub fn advance(&mut self, now: Millis) {
         self.now = self.now.max(now);
     }
@@ -164,7 +164,7 @@ impl ClusterView {
         self.now
     }
 
-    /// Records that a new process of this datanode has started. The view accepts the next heartbeat
+    /// Records that this datanode has started or restarted. The view accepts the next heartbeat
     /// with this id as the first one from that process. The datanode is not healthy until it sends
     /// a full report.
     pub fn expect(&mut self, datanode: DatanodeId) {
@@ -237,8 +237,7 @@ impl ClusterView {
                     true => state.unsettled.remove(&container),
                     false => state.unsettled.insert(container),
                 };
-                // A container is in `containers` before it becomes unsettled, and is removed from
-                // both sets together.
+                // Unsettled containers are always a subset of `containers`.
                 assert!(
                     state.unsettled.len() <= state.containers.len(),
                     "{datanode} has more unsettled containers than containers"
@@ -297,7 +296,7 @@ impl ClusterView {
         self.datanodes.get(&datanode)?.incarnation
     }
 
-    /// Returns all registered datanodes with what is known about them.
+    /// Returns all registered datanodes with their last known state.
     pub fn nodes(&self, rows: &[(DatanodeId, DatanodeRow)]) -> Nodes {
         let superseded = superseded(rows);
         let silent = ReportedState { last: self.began, ..ReportedState::default() };

@@ -1,4 +1,4 @@
-//! Routes of the admin listener.
+//! Admin listener routes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -45,7 +45,7 @@ pub(crate) use hosts::{S3Hosts, is_address};
 pub(crate) use listener::{AdminListener, SignedUri};
 pub(crate) use members::MemberClients;
 
-/// Whether this process is ready for requests.
+/// Whether this process is ready to serve requests.
 #[derive(Debug, Default)]
 pub(crate) struct Readiness {
     ready: AtomicBool,
@@ -58,8 +58,7 @@ impl Readiness {
         metrics::gauge!("process_ready").set(f64::from(u8::from(self.is_ready())));
     }
 
-    /// Marks the process as stopping. From now on it is never ready, even if its watcher reports
-    /// otherwise.
+    /// Marks the process as shutting down, which permanently overrides the readiness watcher.
     pub(crate) fn end(&self) {
         self.ended.store(true, Ordering::Release);
     }
@@ -69,18 +68,17 @@ impl Readiness {
     }
 }
 
-/// Services for signed requests. Only single servers and gateways have them.
+/// Backends that serve signed requests. Present only on single servers and gateways.
 pub(crate) struct Operations {
     pub(crate) om: Arc<dyn Om>,
     pub(crate) scm: Arc<dyn Scm>,
     pub(crate) om_members: MemberClients<dyn Om>,
     pub(crate) scm_members: MemberClients<dyn Scm>,
     pub(crate) authenticator: Arc<Authenticator>,
-    /// Hosts of the S3 endpoint. A request that was signed for one of them is not an administration
-    /// request.
+    /// The S3 endpoint's hosts. Requests signed for any of them are not accepted as admin requests.
     pub(crate) s3: S3Hosts,
     pub(crate) iam: IamEndpoint,
-    /// Receives the audit log record of every request.
+    /// Receives an audit record for each request.
     pub(crate) audit: Arc<dyn AuditSink>,
 }
 
@@ -156,7 +154,7 @@ fn router(has_operations: bool) -> Router<Arc<Admin>> {
 }
 
 type Reply = Result<Json<Value>, Failure>;
-/// Head of a request. Only a few routes read the body.
+/// The request line and headers. Only a few routes need the body.
 type Request = axum::http::request::Parts;
 
 async fn ready(State(admin): State<Arc<Admin>>) -> Response {
@@ -175,8 +173,8 @@ async fn metrics(
     let is_local = from.address.ip().to_canonical().is_loopback() && hosts::is_local(&request);
     let is_allowed = is_local || admin.has_metrics_token(&request);
     if !is_allowed || SignedUri::from_request(&request).is_some() {
-        // Metrics contain no secrets, but they show the names and load of a cluster, so requests
-        // from other machines must be signed.
+        // Metrics contain no secrets, but they reveal a cluster's names and load, so requests from
+        // other machines must be signed.
         if let Err(failure) = admin.administrator(&request).await {
             return failure.into_response();
         }
@@ -185,7 +183,7 @@ async fn metrics(
 }
 
 impl Admin {
-    /// Whether the request has the metrics token. Compares hashes to prevent timing attacks.
+    /// Whether the request carries the metrics token. Compares hashes to prevent timing attacks.
     fn has_metrics_token(&self, request: &Request) -> bool {
         let token = self.metrics_token.as_ref().filter(|token| !token.is_empty());
         let Some(token) = token else { return false };
@@ -278,10 +276,11 @@ async fn status(State(admin): State<Arc<Admin>>, request: Request) -> Reply {
     let datanodes = datanodes.unwrap_or_default();
     let mut problems: Vec<String> = audit.problem().into_iter().collect();
     for (role, views) in [("OM", &om_views), ("SCM", &scm_views)] {
-        problems
-            .extend(members::silent(views).map(|(endpoint, why)| {
-                format!("the {role} at {endpoint} does not respond: {why}")
-            }));
+        problems.extend(
+            members::silent(views).map(|(endpoint, why)| {
+                format!("the {role} at {endpoint} is not responding: {why}")
+            }),
+        );
         problems.extend(members::without_vote(role, views));
         problems.extend(
             members::problems(views)
@@ -289,10 +288,10 @@ async fn status(State(admin): State<Arc<Admin>>, request: Request) -> Reply {
         );
     }
     if let Err(error) = &om_overview {
-        problems.push(format!("the OM does not respond: {error}"));
+        problems.push(format!("the OM is not responding: {error}"));
     }
     if let Err(error) = &scm_overview {
-        problems.push(format!("the SCM does not respond: {error}"));
+        problems.push(format!("the SCM is not responding: {error}"));
     }
     if let Ok(om) = &om_overview
         && !om.can_write
@@ -327,7 +326,7 @@ async fn status(State(admin): State<Arc<Admin>>, request: Request) -> Reply {
             (u64::from(scm.stale_datanodes), "datanode is", "datanodes are", "not responding"),
             (scm.missing, "container has", "containers have", "no replica"),
             (scm.lost_blocks, "block is", "blocks are", lost),
-            (scm.damaged_blocks, "block is", "blocks are", "damaged on some replica"),
+            (scm.damaged_blocks, "block is", "blocks are", "damaged on at least one replica"),
             (scm.under_replicated, "container has", "containers have", "too few replicas"),
         ] {
             let subject = if count == 1 { one } else { many };
@@ -403,8 +402,8 @@ async fn om_roles(State(admin): State<Arc<Admin>>, request: Request) -> Reply {
             .await;
     match members::show(&views) {
         Some(group) => Ok(Json(group)),
-        // No member responded in time. Call the leader: if that fails too, the error contains the
-        // reason.
+        // No member responded in time. Fall back to calling the leader, so that a failure at least
+        // yields a useful error.
         None => Ok(Json(view::raft(
             &operations.om.roles(admin.context(&request), ()).await.map_err(Failure::call)?,
         ))),
@@ -418,8 +417,8 @@ async fn scm_roles(State(admin): State<Arc<Admin>>, request: Request) -> Reply {
             .await;
     match members::show(&views) {
         Some(group) => Ok(Json(group)),
-        // No member responded in time. Call the leader: if that fails too, the error contains the
-        // reason.
+        // No member responded in time. Fall back to calling the leader, so that a failure at least
+        // yields a useful error.
         None => Ok(Json(view::raft(
             &operations.scm.roles(admin.context(&request), ()).await.map_err(Failure::call)?,
         ))),

@@ -27,7 +27,7 @@ pub(crate) async fn run(
     Ok(())
 }
 
-/// Reads an object to its end.
+/// Reads an entire object.
 #[derive(Debug)]
 pub(crate) struct ReadObject {
     pub(crate) objects: Objects,
@@ -40,7 +40,7 @@ impl Operation for ReadObject {
         if answer.body_bytes != self.objects.size {
             let Objects { size, .. } = self.objects;
             return Err(BenchError::Unexpected(format!(
-                "{} has {} bytes, not {size}",
+                "{} is {} bytes long, expected {size}",
                 ask.path, answer.body_bytes
             )));
         }

@@ -9,9 +9,8 @@ use tokio::sync::Notify;
 
 use super::wire::StreamPosition;
 
-/// Stream from which appends are accepted, and the number of the next append. Only the latest
-/// stream is valid: a leader has one stream to each member, and starts a new stream if the current
-/// one fails.
+/// Current append stream and its next expected sequence number. Only the latest stream is valid: a
+/// leader has one stream to each member, and starts a new stream if the current one fails.
 #[derive(Default)]
 pub(super) struct AppendOrder {
     next: Mutex<Option<StreamPosition>>,
@@ -19,8 +18,7 @@ pub(super) struct AppendOrder {
     moved: Notify,
 }
 
-/// Longest time that a message waits for its predecessors. If they have not arrived by then, the
-/// stream must have ended.
+/// Maximum time a message waits for its predecessors before the stream is assumed to have ended.
 const MAX_WAIT: Duration = Duration::from_secs(1);
 
 /// Permission to process an append.

@@ -27,10 +27,10 @@ pub(crate) type Raft = openraft::Raft<TypeConfig, MachineAdapter>;
 
 /// Content of a snapshot.
 pub(crate) enum SnapshotData {
-    /// Marker for a state that can be read when a follower needs it.
+    /// Placeholder with no data. The state is read only when a follower needs it.
     Mark,
     Source(Box<dyn SnapshotSource>),
-    /// Received completely, but not installed yet.
+    /// Fully received but not yet installed.
     Received(Box<dyn SnapshotSink>),
 }
 
@@ -43,9 +43,9 @@ struct Adapter {
     machine: Arc<dyn StateMachine>,
     /// Progress after the last `apply` or installed snapshot.
     applied: Mutex<Progress>,
-    /// Progress that was durable after the last flush.
+    /// Apply progress persisted by the last flush.
     marked: Mutex<Progress>,
-    /// Index of the last state that openraft received as a snapshot.
+    /// Index of the last snapshot handed to openraft.
     given: AtomicU64,
     /// Whether the group is running. Before it runs, openraft asks only for the position of the
     /// snapshot, not for its rows.
@@ -58,8 +58,7 @@ struct Adapter {
     installed: Notify,
 }
 
-/// Maximum number of entries, and of command bytes, that are applied in one batch. Readers wait for
-/// at most one batch.
+/// Entry and byte limits for a single apply batch. Readers wait for at most one batch.
 const BATCH: usize = 256;
 const BATCH_BYTES: usize = 1 << 20;
 
@@ -107,7 +106,7 @@ impl MachineAdapter {
         self.shared.pressure.notified().await;
     }
 
-    /// Resolves when a snapshot from another member has replaced the state since the last call.
+    /// Resolves once a snapshot has been installed since the previous call.
     pub(crate) async fn installed(&self) {
         self.shared.installed.notified().await;
     }
@@ -133,7 +132,7 @@ impl MachineAdapter {
     }
 
     /// Makes all applied entries durable and returns the index of the last one, up to which the log
-    /// may be purged. Blocks.
+    /// may be purged. Blocks the calling thread.
     pub(crate) fn flush(&self) -> Result<LogIndex, StorageFault> {
         let progress = self.applied();
         let durable = self.shared.machine.flush()?;
@@ -157,8 +156,8 @@ impl MachineAdapter {
         let (batch, answers) = blocking(move || {
             let mut progress = shared.applied.lock().clone();
             for (entry, _) in &batch {
-                // Raft passes every entry once and in order. If one were skipped, this member's
-                // state would diverge from that of the others.
+                // Raft delivers every entry exactly once and in order. If one were skipped, this
+                // member's state would diverge from the rest of the group.
                 let (index, next) =
                     (entry.log_id.index, progress.applied.map_or(0, |applied| applied.index + 1));
                 assert!(

@@ -1,4 +1,4 @@
-//! Rows on disk, in a redb file in which every value has its own checksum.
+//! On-disk row storage: a redb file with per-value checksums.
 //!
 //! redb does not verify its pages when it reads them, so the CRC32C over table, key and value is
 //! checked for each row. redb may panic on a damaged page; that and every other failure becomes a
@@ -98,8 +98,8 @@ impl Store {
         })
     }
 
-    /// Returns the current rows for reading. redb does not reuse the pages of these rows as long as
-    /// the returned value exists.
+    /// Pins the current rows for reading. redb does not reuse their pages until the returned value
+    /// is dropped.
     pub(super) fn pin(&self) -> Result<Pinned, StorageFault> {
         let (rows, progress) = guarded("pinning the tables", || {
             let transaction = self.database.begin_read()?;
@@ -114,7 +114,7 @@ impl Store {
         Ok(Pinned { rows, progress })
     }
 
-    /// Writes the changes and their progress in one durable transaction.
+    /// Writes the changes and the apply progress in one durable transaction.
     pub(super) fn commit(
         &self,
         changes: &Overlays,
@@ -156,9 +156,9 @@ fn has_tables(database: &Database) -> Result<bool, redb::Error> {
     }
 }
 
-/// Starts a transaction that is on disk when its commit returns. With quick repair, a large file
-/// can be opened immediately after a crash, without checking the whole file. This costs a second
-/// sync for each commit, but nothing waits for that sync.
+/// Starts a transaction that is durable on commit. With quick repair, a large file can be opened
+/// immediately after a crash, without checking the whole file. This costs a second sync for each
+/// commit, but nothing waits for that sync.
 fn begin(database: &Database) -> Result<WriteTransaction, redb::Error> {
     let mut transaction = database.begin_write()?;
     transaction.set_durability(Durability::Immediate)?;
@@ -176,13 +176,12 @@ fn write_progress(transaction: &WriteTransaction, progress: &Progress) -> Result
 pub(super) struct BulkInsert(WriteTransaction);
 
 impl BulkInsert {
-    /// Appends rows whose keys are greater than all earlier ones. The values include their
-    /// checksums.
+    /// Appends rows, which must sort after all existing rows. The values include their checksums.
     pub(super) fn append<'r>(
         &self,
         rows: impl Iterator<Item = (&'r [u8], &'r [u8])>,
     ) -> Result<(), StorageFault> {
-        guarded("filling the tables", || {
+        guarded("populating the tables", || {
             let mut table = self.0.open_table(ROWS)?;
             let mut cursor = table.upper_bound_mut(std::ops::Bound::<&[u8]>::Unbounded)?;
             for (key, sealed) in rows {
@@ -196,7 +195,7 @@ impl BulkInsert {
     }
 
     pub(super) fn commit(self, progress: &Progress) -> Result<(), StorageFault> {
-        guarded("writing the filled tables", || {
+        guarded("committing the bulk insert", || {
             write_progress(&self.0, progress)?;
             self.0.commit()?;
             Ok(())
@@ -208,7 +207,7 @@ impl BulkInsert {
 type Row<'r> = (&'r [u8], &'r [u8]);
 type Guard = AccessGuard<'static, &'static [u8]>;
 
-/// Rows as of one commit.
+/// Read snapshot of the rows as of a single commit.
 pub(super) struct Pinned {
     rows: ReadOnlyTable<&'static [u8], &'static [u8]>,
     progress: Progress,
@@ -224,7 +223,7 @@ impl Pinned {
         found.map(|sealed| unseal(key, sealed.value()).map(<[u8]>::to_vec)).transpose()
     }
 
-    /// Returns a cursor at the first row at or after `from`.
+    /// Returns a cursor positioned on the first row whose key is at least `from`.
     pub(super) fn cursor<'p>(
         &'p self,
         from: &[u8],
@@ -259,7 +258,7 @@ fn range(
     })
 }
 
-/// Position among the rows of a [`Pinned`].
+/// Cursor over the rows of a [`Pinned`].
 pub(super) struct Cursor<'p> {
     pinned: &'p Pinned,
     end: Option<Vec<u8>>,
@@ -297,7 +296,8 @@ impl Cursor<'_> {
         Ok(())
     }
 
-    /// Moves to the first row at or after `target`, in single steps if it is near.
+    /// Advances to the first row at or after `target`, stepping instead of seeking if the target is
+    /// close.
     pub(super) fn forward_to(&mut self, target: &[u8]) -> Result<(), StorageFault> {
         for _ in 0..Self::STEPS_BEFORE_SEEK {
             match self.key() {

@@ -1,4 +1,4 @@
-//! Reads the log at startup.
+//! Log recovery at startup.
 //!
 //! Every segment except the last one ends with a seal, and nothing is written to the next segment
 //! before the seal is synced. The last segment is read up to the first invalid frame. This frame is
@@ -6,8 +6,8 @@
 //! next one is written, so only the last batch can be torn ([`Tearable`]). If frames of a later
 //! batch follow, the invalid frame is damage. Otherwise, the sync marker decides ([`synced`]).
 //!
-//! Each time the log is opened, a frame with a higher run number is written at its end. Frames of
-//! an earlier run after this point are invalid.
+//! Each time the log is opened, a frame with a higher run number is appended. Any subsequent frame
+//! with an older run number is stale.
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
@@ -22,10 +22,10 @@ use super::synced::{self, SyncedEnd};
 use super::window::{Frame, Window};
 use crate::{LogPosition, OpenError};
 
-/// Log left by an earlier run.
+/// Log state recovered from a previous run.
 pub(super) struct Recovered {
     pub(super) index: Index,
-    /// Last segment, and the position in it at which the log continues. `None` for a new log.
+    /// Last segment, and the offset at which appending resumes. `None` for a new log.
     pub(super) tail: Option<Tail>,
 }
 
@@ -70,7 +70,7 @@ fn damaged(dir: &Path, file: &Path, offset: u64, what: String) -> OpenError {
     OpenError::Damaged { dir: dir.to_path_buf(), file: file.to_path_buf(), offset, what }
 }
 
-/// Refuses a log that ends before the last recorded sync, because the missing records were
+/// Rejects a log that ends before the last recorded sync, because the missing records were
 /// acknowledged. Otherwise, logs a warning if the last write was incomplete and was discarded.
 fn check_end(
     dir: &Path,
@@ -80,7 +80,7 @@ fn check_end(
     let reached =
         last.map(|(segment, end)| SyncedEnd { segment: segment.sequence, offset: end.offset });
     if let Some(synced) = synced.filter(|synced| reached < Some(*synced)) {
-        let what = "the records from here on were acknowledged but cannot be read";
+        let what = "the records from this offset onward were acknowledged but cannot be read";
         let (file, offset) = match last {
             Some((segment, end)) if segment.sequence == synced.segment => {
                 (segment.path.clone(), end.offset)
@@ -137,18 +137,17 @@ fn open_segments(dir: &Path) -> Result<Vec<Segment>, OpenError> {
     Ok(segments)
 }
 
-/// End of a segment's frames.
+/// Point at which a segment's valid frames end.
 struct End {
     offset: u64,
     moment: BatchPosition,
     sealed: bool,
-    /// Position of a frame whose batch was not written completely; `None` if there is no such
-    /// frame.
+    /// Offset of the frame at which a batch was torn, if any.
     torn_at: Option<u64>,
 }
 
-/// Batches that may be incomplete after the last valid frame. Frames of a later batch prove that
-/// the log is damaged.
+/// Batches following the last valid frame that a crash could have torn. A frame from any later
+/// batch proves that the log is corrupt.
 struct Tearable {
     /// The batch that was being written when the process exited.
     last: BatchPosition,
@@ -220,7 +219,8 @@ impl Replay<'_> {
             later => Ok(later),
         };
         if let Some((at, _)) = later.map_err(OpenError::io("reading", &segment.path))? {
-            let what = format!("a damaged record, followed by synced records from byte {at} on");
+            let what =
+                format!("a damaged record, followed by synced records starting at byte {at}");
             return Err(damaged(self.dir, &segment.path, offset, what));
         }
         // Do not reuse the number of the torn batch, because its frames may still be here.
@@ -284,7 +284,7 @@ impl Replay<'_> {
                 |what: String| OpenError::Mismatch { dir: self.dir.to_path_buf(), group, what };
             let Some(head) = head else {
                 return Err(mismatch(
-                    "the log has entries of a group without a start record".to_owned(),
+                    "the log has entries for a group with no start record".to_owned(),
                 ));
             };
             let first = head.purged.map_or(0, |purged| purged.index + 1);

@@ -1,4 +1,4 @@
-//! Tests how soon a lost leader is replaced, and by which members.
+//! Leader failover tests: how quickly a failed leader is replaced, and by which member.
 
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use types::{Endpoint, LogIndex, MemberId};
 
 use crate::support::{Cluster, Member, soon};
 
-/// Election timeout. It is so long that a test fails if an election has to wait for it.
+/// Election timeout, long enough that a test fails if an election has to wait for it.
 const ELECTION: std::ops::Range<Duration> = Duration::from_secs(1)..Duration::from_secs(20);
 
 fn use_long_timeouts(config: &mut HostConfig) {
@@ -28,7 +28,7 @@ async fn start_with_long_timeouts(ids: &[u64]) -> Cluster {
     .await
 }
 
-/// Hides lost messages from the sender, like a network that drops packets.
+/// Silently drops undeliverable messages, like a lossy network.
 struct Dropping(Arc<dyn RaftTransport>);
 
 #[async_trait]
@@ -195,7 +195,7 @@ async fn a_follower_that_lost_synced_entries_gets_them_again_and_then_votes() {
         })
         .await;
 
-    // While another member is down, a majority needs the member that had lost entries.
+    // With another member down, the member that lost entries is needed for a quorum.
     let leader = cluster.leader().await.group.me().0;
     let other = [1, 2, 3].into_iter().find(|id| *id != leader && *id != damaged).expect("three");
     cluster.kill(other).await;

@@ -1,12 +1,12 @@
-//! Keys of log objects.
+//! Log object key formats.
 
 use bucket_config::logging::{LogKeyFormat, PartitionDate};
 use types::Timestamp;
 
 use crate::dates::civil;
 
-/// Properties of a log object that determine its key. In the simple format, the key does not name a
-/// bucket, because the object may contain records from several.
+/// Inputs to a log object's key. The simple format omits the bucket name, because one log object
+/// may contain records from several buckets.
 #[derive(Debug, Clone, Copy)]
 pub struct Delivery<'a> {
     pub prefix: &'a str,
@@ -14,8 +14,8 @@ pub struct Delivery<'a> {
     pub account: &'a str,
     pub region: &'a str,
     pub bucket: &'a str,
-    /// Any time on the day of the first record. With event-time partitioning, all records are from
-    /// this day.
+    /// An arbitrary timestamp within the day of the first record. With event-time partitioning, all
+    /// records are from that day.
     pub day: Timestamp,
     pub delivered: Timestamp,
     /// Distinguishes log objects that were delivered in the same second.

@@ -12,14 +12,14 @@ use crate::request::RequestHead;
 /// How to treat non-ASCII bytes in headers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum HeaderText {
-    /// Unchanged.
+    /// Passed through unchanged.
     Raw,
     /// Converted from Latin-1 to UTF-8. Some clients handle header values as Unicode strings and
     /// sign this form.
     Latin1,
 }
 
-/// Returns the canonical request exactly as specified.
+/// Returns the canonical request exactly as the Signature Version 4 specification defines it.
 pub fn canonical_request(head: &RequestHead, signed: &SignedRequest) -> String {
     String::from_utf8_lossy(&build(head, signed, &canonical_path(head), HeaderText::Raw))
         .into_owned()

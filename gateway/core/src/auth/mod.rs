@@ -38,7 +38,7 @@ pub const MAX_EXPIRES_SECONDS: u64 = 604_800;
 pub const SERVICE: &str = "s3";
 pub(crate) const ALGORITHM: &str = "AWS4-HMAC-SHA256";
 
-/// The credentials that a request claims.
+/// The unverified credentials that a request presents.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AuthRequest {
     /// The request is not signed. It still has a payload mode, because an anonymous upload may send
@@ -52,12 +52,13 @@ pub enum AuthRequest {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum AcceptedSignatures {
     V4,
-    /// Version 4 everywhere, plus Version 2 in presigned URLs and forms, where boto3 and aws-cli
-    /// use it by default.
+    /// Accepts Signature Version 4 everywhere. Accepts Version 2 only in presigned URLs and forms,
+    /// where boto3 and aws-cli use it by default.
     #[default]
     V4AndPresignedV2,
     V4AndV2,
-    /// Version 4 for the services `iam` and `sts`. Signatures for `s3` are rejected.
+    /// Accepts Signature Version 4 scoped to `iam` or `sts`. Signatures scoped to `s3` are
+    /// rejected.
     Iam,
 }
 
@@ -83,7 +84,8 @@ pub(crate) enum UrlSignature {
 }
 
 impl UrlSignature {
-    /// Looks for parameters that only presigned URLs have. Returns `None` if there are none.
+    /// Detects the version from parameters unique to presigned URLs. Returns `None` if there are
+    /// none.
     pub(crate) fn find(head: &RequestHead) -> Option<Self> {
         if parse::is_presigned(head) {
             return Some(Self::V4);
@@ -107,7 +109,7 @@ impl AuthRequest {
 pub struct SignedRequest {
     pub access_key: String,
     pub scope: Scope,
-    /// Names in lower case, in the order in which the request lists them.
+    /// Lowercase header names, in the order given in the request.
     pub signed_headers: Vec<String>,
     /// `None` if the signature is malformed, which verification reports as a mismatch.
     pub signature: Option<Signature>,

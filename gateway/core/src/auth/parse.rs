@@ -43,7 +43,7 @@ pub fn parse(head: &RequestHead, accepted: AcceptedSignatures) -> Result<AuthReq
     }
 }
 
-/// Returns whether the query has a parameter that occurs only in URLs presigned with Version 4.
+/// Returns whether the query contains a parameter unique to Version 4 presigned URLs.
 pub(super) fn is_presigned(head: &RequestHead) -> bool {
     let marks = ["x-amz-algorithm", "x-amz-credential", "x-amz-signature"];
     head.query()
@@ -93,10 +93,10 @@ fn parse_components(
             "Credential" => &mut credential,
             "SignedHeaders" => &mut signed_headers,
             "Signature" => &mut signature,
-            _ => return Err(malformed("a component is unknown")),
+            _ => return Err(malformed("it contains an unknown component")),
         };
         if slot.replace(value).is_some() {
-            return Err(malformed("a component is repeated"));
+            return Err(malformed("it contains a duplicate component"));
         }
     }
     let credential = credential.ok_or_else(|| malformed("the Credential is missing"))?;
@@ -227,9 +227,9 @@ pub(super) fn anonymous_payload(head: &RequestHead) -> Result<PayloadMode, S3Err
     match head.header("x-amz-content-sha256")? {
         None => Ok(PayloadMode::Unsigned),
         Some(value) => match parse_payload(&value)? {
-            PayloadMode::StreamingSigned { .. } => {
-                Err(S3Error::invalid_request("A body with signed chunks needs a signed request."))
-            }
+            PayloadMode::StreamingSigned { .. } => Err(S3Error::invalid_request(
+                "A body with signed chunks requires a signed request.",
+            )),
             other => Ok(other),
         },
     }

@@ -23,7 +23,7 @@ const FILE: &str = "file";
 pub struct FormDecoder {
     boundary: Boundary,
     buffer: BytesMut,
-    /// Start of the part of the buffer that has not been searched yet.
+    /// Buffer offset at which the next search resumes.
     searched: usize,
     taken: usize,
     state: State,
@@ -67,7 +67,7 @@ impl FormDecoder {
     pub fn form(mut self) -> Result<Result<(Form, FormFile), Self>, S3Error> {
         loop {
             let progress = self.step()?;
-            // The buffer may already contain much of the file. Count only what comes before it.
+            // The buffer may already contain file data. Count only the bytes that precede the file.
             let in_front = match progress {
                 Progress::Wanting => self.taken,
                 Progress::Next | Progress::File(_) => self.taken.saturating_sub(self.buffer.len()),
@@ -180,7 +180,7 @@ enum Progress {
     File(Option<String>),
 }
 
-/// The file in a form: its data up to the closing boundary.
+/// A form's file part, which extends to the closing boundary.
 #[derive(Debug)]
 pub struct FormFile {
     boundary: Boundary,
@@ -210,7 +210,7 @@ impl FormFile {
         self.allowed = allowed;
     }
 
-    /// Adds the next data from the connection. Call [`Self::pull`] until it returns `None` before
+    /// Feeds in more data from the connection. Call [`Self::pull`] until it returns `None` before
     /// adding more.
     pub fn push(&mut self, bytes: Bytes) {
         // Pushing too early would silently drop the pending bytes.
@@ -222,7 +222,7 @@ impl FormFile {
         self.ended
     }
 
-    /// Returns the next data of the file, or `None` if more must be pushed or the file has ended.
+    /// Returns the next piece of the file, or `None` if more input is needed or the file has ended.
     pub fn pull(&mut self) -> Result<Option<Bytes>, S3Error> {
         loop {
             if self.ended || (self.held.is_empty() && self.waiting.is_empty()) {
@@ -245,11 +245,7 @@ impl FormFile {
 
     /// Checks that the form was complete when the body ended.
     pub fn finish(&self) -> Result<(), S3Error> {
-        if self.ended {
-            Ok(())
-        } else {
-            Err(malformed("The body ends before the end of the form."))
-        }
+        if self.ended { Ok(()) } else { Err(malformed("The form data is truncated.")) }
     }
 
     fn take_waiting(&mut self) -> Bytes {
@@ -266,14 +262,14 @@ impl FormFile {
         }
     }
 
-    /// Searches for a boundary that begins in the held bytes and continues in the new ones. Returns
-    /// the held bytes that belong to the file.
+    /// Searches for a boundary that straddles the held-back bytes and the new input. Returns the
+    /// held-back bytes that turn out to be file data.
     fn take_held(&mut self) -> Bytes {
         let reach = (self.boundary.length() - 1).min(self.waiting.len());
         let seam = [&self.held, self.waiting.get(..reach).unwrap_or_default()].concat();
         if let Some(at) = self.boundary.find(&seam) {
-            // The match must start in the held bytes, because the new bytes in `seam` are too few
-            // to contain a whole boundary.
+            // The match must start in the held-back bytes, because the new input in `seam` is
+            // shorter than a boundary.
             self.ended = true;
             return self.held.split_to(at);
         }

@@ -1,7 +1,7 @@
-//! Headers in the query of a presigned URL.
+//! Headers hoisted into the query string of a presigned URL.
 //!
-//! A URL has no headers, so SDKs put the headers that a request needs into its query, and S3 reads
-//! them there. They are signed as part of the query.
+//! A URL cannot carry headers, so SDKs move them into the query string, where S3 also accepts them.
+//! They are signed as query parameters.
 
 use http::{HeaderName, HeaderValue};
 
@@ -21,7 +21,7 @@ const SIGNATURE_PARAMETERS: [&str; 8] = [
     "x-amz-signedheaders",
 ];
 
-/// Headers without the prefix `x-amz-` that S3 reads from a presigned URL.
+/// Standard (non-`x-amz-`) headers that S3 accepts as query parameters in a presigned URL.
 const STANDARD_HEADERS: [&str; 13] = [
     "cache-control",
     "content-disposition",
@@ -55,7 +55,7 @@ fn promises_checksum(lower: &str) -> bool {
         || lower == "x-amz-sdk-checksum-algorithm"
 }
 
-/// Returns the header that a parameter contains, or `None` for an ordinary parameter.
+/// Returns the header that a query parameter stands for, or `None` for an ordinary parameter.
 fn header_of(parameter: &str, signature: Option<UrlSignature>) -> Option<String> {
     // In Version 2, this parameter is the expiry time of the URL.
     if signature == Some(UrlSignature::V2) && parameter == "Expires" {
@@ -82,7 +82,7 @@ impl RequestHead {
             let Some(name) = header_of(parameter, signature) else { continue };
             let invalid = || {
                 S3Error::invalid_argument(
-                    "The parameter is not a valid header or differs from the header",
+                    "The parameter is invalid as a header or conflicts with a header",
                     parameter.as_str(),
                     value.as_str(),
                 )
@@ -110,7 +110,7 @@ impl RequestHead {
         Ok(())
     }
 
-    /// Returns the value of a header in the query. Its name is case-insensitive.
+    /// Looks up a header in the query string by its case-insensitive name.
     pub(crate) fn header_in_query(&self, name: &str) -> Option<&str> {
         let found =
             self.query().pairs().iter().find(|(parameter, _)| parameter.eq_ignore_ascii_case(name));

@@ -1,5 +1,4 @@
-//! XML bodies of requests. Unknown elements are errors, because they ask for a feature that
-//! Trioxide does not have.
+//! XML request bodies. Unknown elements are rejected, because they request unsupported features.
 
 use bucket_config::{BucketTags, Document};
 use types::{Checksum, ChecksumAlgorithm, ETag, ObjectKey, PartNumber, Timestamp, VersionId};
@@ -15,7 +14,7 @@ pub const MAX_DELETE_BODY: usize = 2 << 20;
 /// Maximum size of a CompleteMultipartUpload body. 10,000 parts with an ETag and one checksum each
 /// take about 2.2 MB.
 pub const MAX_COMPLETE_BODY: usize = 4 << 20;
-/// Maximum size of any other body.
+/// Size limit for request bodies that have no operation-specific limit.
 pub const MAX_SMALL_BODY: usize = 64 << 10;
 
 /// Maximum number of objects in a DeleteObjects request
@@ -97,7 +96,7 @@ impl ObjectToDelete {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CompleteMultipartUpload {
-    /// Parts in the order in which the client sent them. This order has not been checked yet.
+    /// Parts in request order. The ordering has not been validated yet.
     pub parts: Vec<CompletedPart>,
 }
 

@@ -1,4 +1,4 @@
-//! Messages about keys, files and directories.
+//! Key, file and directory messages.
 
 use prost::Message;
 
@@ -11,7 +11,7 @@ pub struct KeyArgs {
     pub volume: String,
     #[prost(string, required, tag = "2")]
     pub bucket: String,
-    /// Empty for the bucket itself.
+    /// Key name; empty for the bucket root.
     #[prost(string, required, tag = "3")]
     pub key: String,
     #[prost(uint64, optional, tag = "4")]
@@ -20,12 +20,12 @@ pub struct KeyArgs {
     pub replication_type: Option<i32>,
     #[prost(int32, optional, tag = "6")]
     pub factor: Option<i32>,
-    /// Blocks of a commit, with their final lengths.
+    /// Blocks to commit, with their final lengths.
     #[prost(message, repeated, tag = "7")]
     pub locations: Vec<KeyLocation>,
     #[prost(message, repeated, tag = "11")]
     pub metadata: Vec<KeyValue>,
-    /// Delete a directory with everything in it.
+    /// Delete a directory recursively.
     #[prost(bool, optional, tag = "17")]
     pub recursive: Option<bool>,
     /// Whether the client wants only metadata, without block locations.
@@ -46,7 +46,7 @@ pub struct KeyArgs {
     pub expected_etag: Option<String>,
 }
 
-/// A block of a key, and where to read or write it.
+/// One of a key's blocks, and where to read or write it.
 #[derive(Clone, PartialEq, Message)]
 pub struct KeyLocation {
     #[prost(message, required, tag = "1")]
@@ -136,7 +136,7 @@ pub struct BasicKeyInfo {
 
 #[derive(Clone, PartialEq, Message)]
 pub struct FileStatus {
-    /// `None` for the bucket itself.
+    /// Key metadata, or `None` for the bucket root.
     #[prost(message, optional, tag = "2")]
     pub info: Option<KeyInfo>,
     #[prost(uint64, optional, tag = "3")]
@@ -369,8 +369,8 @@ pub struct DeleteError {
 pub struct SetTimes {
     #[prost(message, required, tag = "1")]
     pub args: KeyArgs,
-    /// Milliseconds since the Unix epoch. A negative number, which clients send as a large unsigned
-    /// one, leaves the time unchanged.
+    /// Modification time in milliseconds since the Unix epoch. A negative value (encoded as
+    /// unsigned) means "leave unchanged".
     #[prost(uint64, required, tag = "2")]
     pub modified: u64,
     #[prost(uint64, required, tag = "3")]

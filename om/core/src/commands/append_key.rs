@@ -23,8 +23,8 @@ use crate::rows::{
 use crate::sizes;
 use crate::versions::check_newer;
 
-/// Appends the session's blocks to an object as a new part. If versioning is enabled, the longer
-/// object is a new version that shares the blocks of the previous one.
+/// Appends the session's blocks to an object as a new part. If versioning is enabled, the result is
+/// a new version that shares the blocks of the previous one.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct AppendKey {
     #[n(0)]
@@ -49,7 +49,7 @@ pub struct AppendKey {
     pub max_size: u64,
     #[n(9)]
     pub now: Timestamp,
-    /// Source of the change for event notifications. `None` if the bucket has no notifications.
+    /// Request origin reported in event notifications. `None` if the bucket has no notifications.
     #[n(10)]
     pub origin: Option<Origin>,
 }
@@ -113,8 +113,8 @@ impl AppendKey {
             etag: current.head.etag,
             size: current.head.size,
         };
-        // The object may have been moved to blocks with a different replication since the session
-        // was opened.
+        // The object may have been moved to blocks with a different replication config since the
+        // session was opened.
         let kept =
             session.storage.as_ref().map_or(bucket.replication, |storage| storage.replication);
         if base != self.base || kept != current.body.replication.unwrap_or(bucket.replication) {
@@ -139,7 +139,7 @@ impl AppendKey {
         Ok(appended)
     }
 
-    /// Returns the object's row, extended by the new part, and the unused blocks of the session.
+    /// Returns the object's row with the new part appended, along with the session's unused blocks.
     fn longer(
         self,
         mut row: KeyRow,
@@ -211,7 +211,7 @@ fn put(
         paths::rewrite(tables, bucket.id, key, &row)?;
         return Ok(KeyCommitted::new(row.head, bucket));
     }
-    // A lock protects only the version for which it was set.
+    // The new version does not inherit the previous version's Object Lock settings.
     row.head.lock = None;
     for piece in &current.body.pieces {
         add_reference(tables, piece.block)?;

@@ -21,8 +21,8 @@ use crate::rows::{
     Session, SessionEncryption, SessionRow, Storage, UserId,
 };
 
-/// Checks the condition, makes the new object the current version, frees the replaced version and
-/// the unused blocks, and ends the session.
+/// Checks the precondition, makes the new object the current version, frees the replaced version
+/// and the unused blocks, and ends the session.
 ///
 /// The session ends even if the commit is rejected. The gateway does not retry a rejected commit,
 /// so the blocks are freed immediately.
@@ -32,7 +32,7 @@ pub struct CommitKey {
     pub session: Session,
     #[n(1)]
     pub key: ObjectKey,
-    /// Blocks in the order of the object's bytes.
+    /// The object's blocks, in offset order.
     #[n(2)]
     pub blocks: Vec<CommittedBlock>,
     #[n(3)]
@@ -46,7 +46,7 @@ pub struct CommitKey {
     pub storage_class: Option<String>,
     #[n(7)]
     pub condition: WriteCondition,
-    /// Owner of the object. `None` means the owner of the bucket.
+    /// Object owner. `None` means the bucket owner.
     #[n(8)]
     pub owner: Option<UserId>,
     #[n(9)]
@@ -55,14 +55,14 @@ pub struct CommitKey {
     pub lock: Option<ObjectLock>,
     #[n(11)]
     pub acl: Option<Acl>,
-    /// Source of the change for event notifications. `None` if the bucket has no notifications.
+    /// Request origin reported in event notifications. `None` if the bucket has no notifications.
     #[n(12)]
     pub origin: Option<Origin>,
     /// `None` allows the commit to replace any object.
     #[n(13)]
     pub replace_limit: Option<ReplaceLimit>,
-    /// Id that the key's parent directory must have, in a file system bucket. `None` accepts any
-    /// directory, and creates it if it is missing.
+    /// Expected id of the parent directory in a file system bucket. `None` accepts any parent, and
+    /// creates one if necessary.
     #[n(14)]
     pub parent: Option<ObjectId>,
 }
@@ -79,7 +79,7 @@ pub enum CommitKeyRejected {
     NoSuchKey,
     #[n(4)]
     ForeignBlock,
-    /// The commit contains a lock, but object lock is not enabled for the bucket.
+    /// The commit requests a lock, but Object Lock is not enabled for the bucket.
     #[n(5)]
     NoObjectLock,
     /// The request may not replace the existing object, because it belongs to another account.
@@ -166,7 +166,7 @@ impl CommitKey {
     }
 }
 
-/// Returns the encryption and the plaintext size of the object.
+/// Returns the object's encryption settings and plaintext size.
 fn encryption_and_size(
     session: &SessionRow,
     stored: u64,
@@ -177,9 +177,8 @@ fn encryption_and_size(
             let size = plain_length(stored).ok_or(CommitKeyRejected::ForeignBlock)?;
             Ok((Some(encryption.clone()), size))
         }
-        // The session was opened to write a part or to append bytes. Its bytes are encrypted with
-        // the settings of that upload or of the existing object, so they cannot become a new
-        // object.
+        // The session was opened for a part upload or an append. Its data is encrypted with the
+        // upload's or the existing object's parameters, so it cannot be committed as a new object.
         Some(SessionEncryption::Part(_) | SessionEncryption::Append { .. }) => {
             Err(CommitKeyRejected::NoSuchSession)
         }

@@ -18,8 +18,8 @@ use crate::tables::{
     SESSIONS, SESSIONS_BY_EXPIRY, USER_BUCKETS, USERS, VOLUME_ACLS, VOLUMES,
 };
 
-/// Deletes an account with its access keys, sessions and delegation tokens. Its account number is
-/// never assigned to another account, because policies may contain it.
+/// Deletes an account along with its access keys, sessions and delegation tokens. Its account
+/// number is never assigned to another account, because policies may still refer to it.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct DeleteAccount {
     #[n(0)]
@@ -38,7 +38,7 @@ pub enum DeleteAccountRejected {
     Has(#[n(0)] AccountResource),
 }
 
-/// Tables of the resources that an account can own. Their row keys begin with the account id.
+/// Tables that hold account-owned resources. Their row keys begin with the account id.
 const BELONGINGS: [(Table, AccountResource); 6] = [
     (USER_BUCKETS, AccountResource::Buckets),
     (IAM_USERS, AccountResource::Users),
@@ -88,9 +88,9 @@ impl DeleteAccount {
     }
 }
 
-/// Deletes the account's volume, or transfers it to another account that also uses it. The ACL of
-/// the previous owner is removed. Returns `false` and changes nothing if the volume still contains
-/// buckets and no other account uses it.
+/// Deletes the account's volume, or transfers it to another account that also uses it. The previous
+/// owner's ACL is removed. Returns `false` and changes nothing if the volume still contains buckets
+/// and no other account uses it.
 fn leave_volume(
     tables: &mut dyn WriteTables,
     user: &UserRow,
@@ -99,7 +99,7 @@ fn leave_volume(
     let heir = next_at_home(tables, user, volume)?;
     let row = namespace::volume(tables, volume)?;
     match (heir, row) {
-        // Another account owns the volume and keeps it.
+        // The volume belongs to another account, so leave it in place.
         (_, Some(row)) if row.owner != user.id => {}
         (Some(owner), Some(row)) => {
             rows::put(tables, VOLUMES, volume.as_str().as_bytes(), &VolumeRow { owner, ..row });
@@ -202,7 +202,7 @@ mod tests {
         om.check();
         assert_eq!(om.apply(delete("bob")), Err(DeleteAccountRejected::NoSuchAccount));
         assert!(namespace::is_revoked(&om.tables, &AccessKeyId("BK".into())).expect("memory"));
-        // Everything else is as if `bob` had never existed.
+        // The remaining state must look as if `bob` had never existed.
         let mut left = om.tables.clone();
         left.delete(crate::tables::ACCOUNT_NUMBERS, &number.expect("given").0.to_be_bytes());
         left.delete(crate::tables::REVOKED_KEYS, b"BK");
@@ -300,7 +300,7 @@ mod tests {
             Err(CreateBucketRejected::NoSuchVolume),
             "the volume was deleted with its last account"
         );
-        // A later account with the same name may use another volume.
+        // An account recreated under the same name may use a different volume.
         tenant(&mut om, "red", "scarlet");
         om.check();
     }

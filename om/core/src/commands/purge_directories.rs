@@ -10,12 +10,12 @@ use crate::paths::contents_of;
 use crate::rows::{KeyRow, be64, keys_under};
 use crate::tables::{DELETED_DIRECTORIES, KEYS};
 
-/// Removes up to `limit` rows below deleted directories, and frees the blocks of the files. Each
+/// Removes up to `limit` rows below deleted directories, and frees the files' blocks. Each
 /// subdirectory is in turn marked as deleted. Returns the number of removed rows, which is 0 if no
 /// deleted directory is left.
 ///
 /// This also works if the bucket itself has been deleted. Clients can no longer reach these rows,
-/// so there are no events about them.
+/// so no events are emitted.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct PurgeDirectories {
     #[n(0)]
@@ -33,7 +33,7 @@ impl PurgeDirectories {
         let mut freed = FreedBlocks::default();
         let mut removed = 0;
         let mut work = usize::try_from(self.limit).unwrap_or(usize::MAX);
-        // The next step handles the subdirectories that this step finds.
+        // Subdirectories found in this step are purged in the next one.
         let (directories, _) = keys_under(tables, DELETED_DIRECTORIES, b"", work)?;
         for inside in directories {
             if work == 0 {
@@ -60,7 +60,7 @@ impl PurgeDirectories {
     }
 }
 
-/// First rows of a directory.
+/// The first batch of entries in a directory.
 #[derive(Default)]
 struct Contents {
     rows: Vec<(Vec<u8>, KeyRow)>,

@@ -1,4 +1,4 @@
-//! Replaces the quota of a bucket.
+//! Replaces a bucket's quota.
 
 use minicbor::{Decode, Encode};
 use om_types::Quota;
@@ -12,8 +12,8 @@ use crate::quota::volume_row;
 use crate::rows::{self, BucketUsageRow, CountPosition, bucket_key};
 use crate::tables::BUCKET_USAGE;
 
-/// Replaces the quota of a bucket. If the new quota is lower than the usage, writes are rejected
-/// until enough data is deleted.
+/// Replaces a bucket's quota. If the new quota is lower than the usage, writes are rejected until
+/// enough data is deleted.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct SetBucketQuota {
     #[n(0)]
@@ -31,8 +31,8 @@ impl SetBucketQuota {
         let bucket = existing_bucket(tables, self.bucket)?;
         let key = bucket_key(bucket.id);
         let row: Option<BucketUsageRow> = rows::get(tables, BUCKET_USAGE, &key)?;
-        // A bucket that was created by an earlier release gets its usage row here, and is counted
-        // later.
+        // Buckets created by an earlier release have no usage row. Create one now; the usage is
+        // backfilled later.
         let mut row =
             row.unwrap_or_else(|| BucketUsageRow::new(bucket.volume, Some(CountPosition::START)));
         let mut volume = volume_row(tables, &row.volume)?;

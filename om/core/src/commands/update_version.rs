@@ -1,4 +1,4 @@
-//! Changes the properties of a version, but not its bytes.
+//! Updates a version's metadata without touching its data.
 
 use minicbor::{Decode, Encode};
 use tables::WriteTables;
@@ -30,7 +30,7 @@ pub struct UpdateVersion {
     /// [`crate::clock`]), so that a fast clock cannot end the retention too early.
     #[n(4)]
     pub now: Timestamp,
-    /// Source of the change for event notifications. `None` if the bucket has no notifications.
+    /// Request origin reported in event notifications. `None` if the bucket has no notifications.
     #[n(5)]
     pub origin: Option<Origin>,
     #[n(6)]
@@ -84,7 +84,7 @@ impl From<Missing> for UpdateVersionRejected {
 }
 
 impl UpdateVersion {
-    /// Returns the id of the changed version. `None` if the bucket never had versioning.
+    /// Returns the id of the changed version. `None` if versioning was never enabled.
     pub(super) fn apply(
         self,
         log: LogIndex,

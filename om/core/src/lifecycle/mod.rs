@@ -1,5 +1,5 @@
-//! Finds the versions and uploads that expire according to the lifecycle rules of a bucket, and the
-//! versions that must move to another storage class.
+//! Evaluates a bucket's lifecycle rules to find versions and uploads due for expiration, and
+//! versions due for transition.
 //!
 //! A scan reads the current keys, then the noncurrent versions, and then the uploads, in steps of
 //! bounded size. Each step plans its actions from one snapshot. The commands check every action
@@ -54,8 +54,8 @@ pub struct CompletedScan {
     /// Index of the log entry that set the rules for this scan.
     pub rules: LogIndex,
     pub began: Timestamp,
-    /// Whether the scan found nothing due. If it found something, the bucket must be scanned again:
-    /// a delete marker becomes due once all older versions of its key have expired.
+    /// Whether the scan found no due actions. Otherwise the bucket must be rescanned, because
+    /// expiring a key's last older version makes its delete marker eligible for removal.
     pub found_nothing: bool,
 }
 
@@ -67,7 +67,7 @@ impl CompletedScan {
     }
 }
 
-/// Position where a scan continues.
+/// Position at which a scan resumes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cursor {
     scope: ScanScope,
@@ -84,11 +84,11 @@ impl Cursor {
     }
 }
 
-/// Limits of one step.
+/// Per-step work limits.
 #[derive(Debug, Clone, Copy)]
 pub struct Bounds {
     pub rows: usize,
-    /// Maximum number of due versions and uploads.
+    /// Maximum number of due versions and uploads to collect per step.
     pub due: usize,
 }
 
@@ -109,23 +109,23 @@ impl Step {
     }
 }
 
-/// A version that is due to move to another storage class.
+/// A version that is due for a storage class transition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DueMove {
     pub key: ObjectKey,
     pub sequence: Sequence,
     pub place: VersionPlace,
     pub class: String,
-    /// Tags that the rules checked. `None` if no rule depends on tags.
+    /// Tags the rules were evaluated against. `None` if no rule filters on tags.
     pub tags: Option<Vec<(String, String)>>,
-    /// Current replication of its blocks.
+    /// Current replication config of the version's blocks.
     pub replication: Replication,
     /// Stored size in bytes. If it is 0, there are no blocks to copy.
     pub stored: u64,
 }
 
 impl DueMove {
-    /// Returns the planned move. `replication` is the replication of the new storage class.
+    /// Returns the planned move. `replication` is the target storage class's replication config.
     pub fn to(self, replication: Replication) -> VersionMove {
         let Self { key, sequence, place, class, tags, .. } = self;
         VersionMove { key, sequence, place, class, replication, tags }
@@ -214,8 +214,8 @@ impl BucketScan<'_> {
                         tags,
                     )?);
                 }
-                // A lock does not protect the storage class, so locked versions can move.
-                // Directories have no bytes to move.
+                // Object Lock does not prevent storage class transitions. Directories have no data
+                // to transition.
                 LifecycleAction::Move(class) if !self.is_directory(key) => {
                     let row = tables::decode(value, KEYS.name)?;
                     step.moves.push(self.due_move(
@@ -245,8 +245,8 @@ impl BucketScan<'_> {
         }
     }
 
-    /// Returns whether the current version must not expire, because it is locked or is a directory
-    /// with contents. A locked version may still be hidden by a delete marker.
+    /// Returns whether the current version must not expire, because it is locked or is a non-empty
+    /// directory. A locked version may still be hidden by a delete marker.
     fn is_kept(
         &self,
         tables: &dyn ReadTables,
@@ -386,7 +386,7 @@ impl BucketScan<'_> {
         Ok(())
     }
 
-    /// Returns the planned expiration of a delete marker without older versions, if it is due.
+    /// Plans the removal of a delete marker that has no older versions, if the removal is due.
     fn lone_marker(&self, stack: &mut Stack) -> Result<Option<PlannedExpiration>, StorageFault> {
         let Some(marker) = stack.marker.take() else { return Ok(None) };
         let current = Current::LoneMarker { key: &stack.key, modified: marker.modified };
@@ -444,11 +444,11 @@ pub fn properties<'a>(
     }
 }
 
-/// Versions of one key that the scan has read so far.
+/// Scan state for a single key's versions.
 #[derive(Debug, Default)]
 struct Stack {
     key: String,
-    /// Number of noncurrent objects newer than the next row.
+    /// Number of noncurrent versions, excluding delete markers, that are newer than the next row.
     newer: u32,
     /// Delete marker that is the newest version of the key. `None` once the scan has found an older
     /// version.
@@ -470,10 +470,10 @@ impl Stack {
 /// Maximum number of noncurrent versions that a rule can keep.
 const MAX_NEWER: u32 = 100;
 
-/// Ranges of object keys or row keys that the rules apply to.
+/// Object key or row key ranges covered by the lifecycle rules.
 #[derive(Debug)]
 struct KeyRanges {
-    /// Prefixes of the keys in each range, sorted.
+    /// Sorted key prefixes, one per range.
     prefixes: Vec<Vec<u8>>,
     at: usize,
 }

@@ -1,4 +1,4 @@
-//! Rows of event notifications.
+//! Event notification rows.
 
 use std::net::IpAddr;
 
@@ -16,7 +16,7 @@ pub struct Origin {
     pub user: Option<UserId>,
     #[n(1)]
     pub source: Option<IpAddr>,
-    /// Request id that the client received.
+    /// Request id returned to the client.
     #[n(2)]
     pub request: RequestId,
     #[n(3)]
@@ -29,7 +29,7 @@ pub struct Origin {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub enum EventKind {
-    /// Test event, which every destination of a new configuration receives.
+    /// Test event sent to each destination in a new configuration.
     #[n(0)]
     Test,
     #[n(1)]
@@ -61,7 +61,7 @@ pub enum EventKind {
 }
 
 impl EventKind {
-    /// Returns the name of the event in notification configurations.
+    /// Returns the event name used in notification configurations.
     pub fn name(self) -> &'static str {
         match self {
             Self::Test => "s3:TestEvent",
@@ -95,7 +95,7 @@ pub struct EventRow {
     pub bucket: BucketPath,
     #[n(2)]
     pub owner: UserId,
-    /// Id of the notification configuration, as the bucket's owner set it.
+    /// Notification configuration id chosen by the bucket owner.
     #[n(3)]
     pub configuration: String,
     /// `None` for a test event.
@@ -147,7 +147,7 @@ pub(crate) fn event_key(destination: &str, sequence: Sequence) -> Vec<u8> {
     [destination.as_bytes(), b"\0", &sequence.0.to_be_bytes()].concat()
 }
 
-/// Returns the destination and the sequence number in the key of an event row.
+/// Decodes an event row key into its destination and sequence number.
 pub(crate) fn decode_event_key(
     table: tables::Table,
     key: &[u8],

@@ -1,4 +1,4 @@
-//! Commands and rows of volumes, quotas and usage.
+//! Commands and rows for volumes, quotas and usage.
 
 use om_types::{QuotaExceeded, QuotaScope, QuotaUnit};
 

@@ -1,4 +1,4 @@
-//! Parses the cells of the tables, and builds the requests that the tests evaluate.
+//! Parses test table cells into the requests to evaluate.
 
 use om_policy::{
     Account, Action, Caller, Context, ContextValue, KeyName, Locality, Permission, Policy,
@@ -59,7 +59,7 @@ pub(crate) fn caller(word: &str) -> Caller {
     }
 }
 
-/// Values of the condition keys in a row.
+/// Condition key values for one test row.
 pub(crate) struct RowValues<'a> {
     named: Vec<(KeyName, Vec<ContextValue<'a>>, bool)>,
     tags: Vec<(KeyName, Vec<(String, String)>)>,
@@ -76,8 +76,8 @@ fn context_value(text: &str) -> ContextValue<'_> {
     }
 }
 
-/// Parses one of the times that the tables use. The seconds were computed independently of the code
-/// under test.
+/// Converts a timestamp used in the test tables. The epoch seconds were computed independently of
+/// the code under test.
 fn seconds(text: &str) -> Timestamp {
     let (day, clock) = text.trim_end_matches('Z').split_once('T').expect("date and time");
     let midnight = match day {
@@ -164,7 +164,7 @@ pub(crate) fn with_request<T>(
     with_request_from("s3v", caller, action_word, resource, properties, question)
 }
 
-/// Builds the request of a caller whose own volume is `home`.
+/// Builds a request from a caller whose default volume is `home`.
 pub(crate) fn with_request_from<T>(
     home: &str,
     caller: &Caller,

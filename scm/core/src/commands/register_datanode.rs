@@ -27,7 +27,7 @@ pub struct RegisterDatanode {
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, thiserror::Error)]
 pub enum RegisterRejected {
     #[n(0)]
-    #[error("this cluster never assigned the datanode id")]
+    #[error("the datanode id was not assigned by this cluster")]
     UnknownId,
 }
 
@@ -65,16 +65,16 @@ impl RegisterDatanode {
             }
             _ => counters.next_registration(),
         };
-        // Registration numbers come from a counter that only grows. If several datanodes have
-        // registered with the same endpoint, the one with the highest number currently owns the
-        // endpoint.
+        // Registration numbers increase monotonically. If several datanodes have registered with
+        // the same endpoint, the one with the highest number currently owns the endpoint.
         assert!(
             known.as_ref().is_none_or(|(_, row)| row.registration <= registration),
             "the registration number decreased to {registration}"
         );
         let (id, registered) = match known {
             Some((id, row)) => {
-                // Otherwise, another datanode could get the same id.
+                // The id must be below the counter, or it could later be assigned to another
+                // datanode.
                 assert!(id.0 < counters.datanode, "{id} has a row but was never assigned");
                 (id, row.registered)
             }

@@ -13,27 +13,27 @@ use crate::rows::{
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LeasePolicy {
-    /// Number of containers that a pipeline fills at the same time, which spreads the writers.
+    /// Number of open containers per pipeline. Keeping several open spreads the write load.
     pub open_per_pipeline: u32,
-    /// Size in bytes at which a container gets no more blocks.
+    /// Size in bytes at which block allocation from a container stops.
     pub full_at: u64,
-    /// Free space that a datanode needs to take new blocks; see [`Space::has_room`].
+    /// Minimum free space for a datanode to accept new blocks; see [`Space::has_room`].
     pub min_free: u64,
     /// Maximum number of containers that one lease is spread over.
     pub spread: u32,
 }
 
-/// How well a pipeline can handle writes.
+/// A pipeline's write availability.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Strength {
     /// All members are healthy and serve the pipeline.
     Full,
-    /// Only a majority of the members is available. Writes succeed, but have fewer copies than they
-    /// should until the other members are back.
+    /// Only a majority of the members is available. Writes succeed, but are under-replicated until
+    /// the other members return.
     Majority,
 }
 
-/// Returns how well the pipeline can handle writes, or `None` if writes would fail.
+/// Returns the pipeline's write availability, or `None` if writes would fail.
 pub fn writable(id: PipelineId, row: &PipelineRow, nodes: &Nodes) -> Option<Strength> {
     let serving = row.datanodes().filter(|datanode| {
         nodes.0.get(datanode).is_some_and(|node| node.health == Health::Healthy && node.serves(id))
@@ -49,7 +49,7 @@ pub fn writable(id: PipelineId, row: &PipelineRow, nodes: &Nodes) -> Option<Stre
 pub struct LeaseRequest {
     pub replication: Replication,
     pub count: u32,
-    /// Pipelines to which a write has just failed. They are used only if there are no others.
+    /// Pipelines on which a write has just failed. Used only as a last resort.
     pub exclude: BTreeSet<PipelineId>,
     /// Round-robin counter. It selects the first pipeline, so that leases rotate over all
     /// pipelines.
@@ -86,8 +86,8 @@ pub fn plan_lease(
     chosen.rotate_left(start);
     let max = policy.spread.clamp(1, request.count.max(1)) as usize;
     let mut slots = Vec::new();
-    // Take one container from each pipeline before taking a second one. A lease that is too small
-    // for all containers then still covers as many pipelines as possible.
+    // Interleave containers across pipelines, so that even a small lease covers as many pipelines
+    // as possible.
     let by_pipeline = chosen
         .iter()
         .map(|id| slots_of(*id, tables, view, policy))
@@ -99,8 +99,8 @@ pub fn plan_lease(
     Ok(share(request.count, &slots))
 }
 
-/// Returns the open containers of a pipeline that have room, and adds new ones up to the configured
-/// number.
+/// Returns a pipeline's open containers that still have space, topped up with new containers to
+/// reach the configured count.
 fn slots_of(
     pipeline: PipelineId,
     tables: &dyn ReadTables,

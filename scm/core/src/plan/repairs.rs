@@ -21,14 +21,14 @@ use crate::rows::{ContainerPhase, ContainerRow, Counters, ScanControl, for_each_
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RepairPolicy {
-    /// Maximum number of copies that a datanode receives at the same time.
+    /// Maximum number of concurrent inbound copies per datanode.
     pub copies_per_datanode: usize,
     /// Maximum number of repairs to start in one pass.
     pub per_pass: usize,
-    /// Time after which a repair that has had no effect is planned again. If a replica was being
-    /// repaired in place, the next plan is to create a copy on another datanode instead.
+    /// How long to wait for a repair to take effect before replanning it. A stalled in-place repair
+    /// is replaced by a copy to another datanode.
     pub give_up_after: Millis,
-    /// Free space that a target datanode must have left after it has received a copy.
+    /// Minimum free space that must remain on the target datanode after a copy.
     pub min_free: u64,
 }
 
@@ -61,8 +61,7 @@ impl PendingRepairs {
         self.ordered.insert((container, datanode), (repair, now));
     }
 
-    /// Returns the repairs that this datanode has been told to carry out, but whose effect it has
-    /// not reported yet.
+    /// Returns this datanode's outstanding repairs: requested, but not yet reflected in a report.
     pub fn on(&self, datanode: DatanodeId) -> impl Iterator<Item = (ContainerId, Repair)> {
         self.ordered
             .iter()
@@ -104,7 +103,7 @@ impl PendingRepairs {
     }
 }
 
-/// Counts of containers, replicas and blocks by their health, whether or not they can be repaired.
+/// Container, replica and block counts by health state, including unrepairable ones.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ReplicationSummary {
     pub containers: u64,
@@ -116,7 +115,7 @@ pub struct ReplicationSummary {
     pub partial_replicas: u64,
     /// Damaged blocks, summed over all replicas.
     pub damaged_blocks: u64,
-    /// Blocks that no replica can provide intact.
+    /// Blocks with no intact replica.
     pub lost_blocks: u64,
 }
 
@@ -136,11 +135,11 @@ impl ReplicationSummary {
 pub struct RepairPlan {
     pub begun: Vec<(ContainerId, DatanodeId, Repair)>,
     pub summary: ReplicationSummary,
-    /// Containers that datanodes hold, but whose rows were in a lost tail of the log.
+    /// Containers that datanodes still hold, but whose rows were lost with the tail of the log.
     pub lost: Vec<LostContainer>,
 }
 
-/// Plans repairs up to the limits of the policy, and records them in `underway`.
+/// Plans repairs within the policy's limits and records them in `underway`.
 pub fn plan_repairs(
     tables: &dyn ReadTables,
     view: &ClusterView,
@@ -339,8 +338,8 @@ impl Planner<'_> {
         count
     }
 
-    /// Returns a surplus replica. Prefers an incomplete one, then one whose rack has another
-    /// replica, then one on the datanode with the most containers.
+    /// Picks a surplus replica to remove. Prefers incomplete replicas, then replicas that share a
+    /// rack, then the replica on the datanode with the most containers.
     fn removable(&self, id: ContainerId, health: &ReplicaHealth) -> Option<DatanodeId> {
         let replica = |datanode: DatanodeId| self.view.replica(id, datanode);
         let blocks = |datanode: DatanodeId| replica(datanode).map_or(0, |replica| replica.blocks);
@@ -384,8 +383,9 @@ impl Planner<'_> {
         }
     }
 
-    /// Returns a datanode that has no replica, has enough room and is not busy. Prefers a rack
-    /// without a replica, then the datanode with the fewest containers.
+    /// Picks a copy target: a datanode that has enough space, is not busy, and does not already
+    /// hold the container. Prefers a rack without a replica, then the datanode with the fewest
+    /// containers.
     fn target(
         &self,
         id: ContainerId,
@@ -475,8 +475,8 @@ pub fn sources(
     sources
 }
 
-/// Maximum number of replicas that one heartbeat reply tells a datanode to repair in place. The
-/// commands are repeated until reports show their effect.
+/// Maximum number of in-place repair commands per heartbeat reply. Commands are resent until a
+/// report shows that they took effect.
 const COMPLETIONS_A_REPLY: usize = 64;
 /// Interval at which heartbeat replies move on to the next batch of replicas when more than
 /// `COMPLETIONS_A_REPLY` need repair.

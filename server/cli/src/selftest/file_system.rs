@@ -13,7 +13,8 @@ const TOPIC: &str = "file system";
 pub(super) struct FileSystem {
     /// `None` if the system does not list its mounts.
     mount: Option<Mount>,
-    /// Mount point in `/etc/fstab` that contains the directory, but has nothing mounted.
+    /// The directory's mount point according to `/etc/fstab`, if nothing is currently mounted
+    /// there.
     missing_mount: Option<PathBuf>,
     has_journal: bool,
 }
@@ -43,7 +44,8 @@ impl FileSystem {
         let journal = (!self.has_journal).then(|| {
             Finding::problem(
                 TOPIC,
-                "this ext4 has no journal, so a power failure can damage its directories",
+                "this ext4 file system has no journal, so a power failure can damage its \
+                 directories",
                 "Unmount it and add a journal with `tune2fs -O has_journal DEVICE`.",
             )
         });
@@ -57,7 +59,7 @@ impl FileSystem {
     }
 }
 
-/// Returns whether the file system is an ext4 without a journal.
+/// Returns whether the file system is ext4 without a journal.
 fn lacks_journal(mount: &Mount) -> bool {
     // The link ends with the name of the device, such as `sda1`.
     let link = fs::read_link(Path::new("/sys/dev/block").join(&mount.device));

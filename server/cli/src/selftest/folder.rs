@@ -1,5 +1,5 @@
-//! The only directory that the self-test writes to. A directory that already contains a user's
-//! files is refused.
+//! The self-test's scratch directory, the only place it writes to. The self-test refuses to use a
+//! directory that contains user files.
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io;
@@ -7,19 +7,19 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 const NAME: &str = "trioxide-selftest";
-/// File that marks a directory as created by this command. A directory with other files and without
-/// the marker belongs to the user.
+/// File that marks a directory as created by this command. A non-empty directory without the marker
+/// belongs to the user.
 const MARKER: &str = "created-by-trioxide-selftest";
 const CHECKS: &str = "checks";
 const POWER_CUT: &str = "power-cut";
 
-/// Directory of the self-test. It is removed when this value is dropped.
+/// The self-test's working directory, removed on drop.
 #[derive(Debug)]
 pub(super) struct WorkFolder {
     path: PathBuf,
-    /// Whether an earlier run left records of a power failure test that are still needed.
+    /// Whether to keep the records left by an earlier power failure test.
     keeps_records: bool,
-    /// Holds the lock that keeps a second self-test out.
+    /// Holds the lock that prevents concurrent self-tests.
     _marker: File,
 }
 
@@ -48,8 +48,8 @@ impl WorkFolder {
             created => created.map_err(io_error)?,
         }
         let marker = Self::lock(&path).inspect_err(|_| {
-            // Remove the directory if the marker could not be created. `remove_dir` fails if there
-            // are files.
+            // Clean up if the marker could not be created. This is safe because `remove_dir` only
+            // removes empty directories.
             let _ = fs::remove_dir(&path);
         })?;
         let keeps_records = path.join(POWER_CUT).exists();
@@ -66,18 +66,17 @@ impl WorkFolder {
         let marker = options.open(path.join(MARKER)).map_err(io_error)?;
         match marker.try_lock() {
             Err(fs::TryLockError::WouldBlock) => Err(FolderError::InUse(path.to_owned())),
-            // Some file systems have no locks. Another check reports this.
+            // Some file systems do not support locking. A separate check reports that.
             Ok(()) | Err(fs::TryLockError::Error(_)) => Ok(marker),
         }
     }
 
-    /// Empty directory for files that are only needed during this run.
+    /// Scratch directory for this run.
     pub(super) fn checks(&self) -> PathBuf {
         self.path.join(CHECKS)
     }
 
-    /// Path of the directory with the records of the power failure test. Does not create the
-    /// directory.
+    /// Returns the directory for the power failure test's records, without creating it.
     pub(super) fn power_cut(&self) -> PathBuf {
         self.path.join(POWER_CUT)
     }
@@ -98,7 +97,7 @@ impl WorkFolder {
 
 impl Drop for WorkFolder {
     fn drop(&mut self) {
-        // A failure leaves files behind, which the next run removes.
+        // Cleanup is best effort: the next run removes any leftovers.
         let _ = self.remove(CHECKS);
         if !self.keeps_records && self.remove(POWER_CUT).is_ok() {
             let _ = fs::remove_file(self.path.join(MARKER));

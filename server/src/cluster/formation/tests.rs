@@ -1,4 +1,4 @@
-//! Tests with three members in one process, with real logs and tables on disk.
+//! Tests that run three members in one process, using real on-disk logs and tables.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -21,8 +21,8 @@ use super::*;
 const GROUP: GroupId = GroupId(7);
 const WORDS: Table = Table { id: 1, name: "words" };
 
-/// State machine that stores each command as a word. Closing the gate blocks applying entries,
-/// which stalls a starting member in log replay.
+/// State machine that records each command as a string. Entries cannot be applied while the gate is
+/// closed, so a test can stall a member during log replay.
 struct Words(Arc<Gate>);
 
 #[derive(Default)]
@@ -51,14 +51,14 @@ impl Core for Words {
     }
 }
 
-/// Network between the processes: one part for Raft messages, one for `Formation` calls.
+/// Simulated network, with separate transports for Raft messages and `Formation` calls.
 #[derive(Clone, Default)]
 struct Network {
     raft: LocalNetwork,
     services: Arc<RwLock<BTreeMap<Endpoint, Arc<dyn Service>>>>,
     /// Processes whose `Formation` calls are dropped.
     silenced: Arc<RwLock<BTreeSet<Endpoint>>>,
-    /// Number of completed calls of `membership`.
+    /// Number of completed `membership` calls.
     answered: Arc<AtomicUsize>,
 }
 
@@ -142,8 +142,8 @@ struct Process {
 }
 
 impl Process {
-    /// Starts in the same order as `role::om`: the log is open and the services respond before the
-    /// member runs.
+    /// Starts a process in the same order as `role::om`: the log and RPC services first, then the
+    /// Raft member.
     async fn start(data: &Path, endpoint: Endpoint, network: &Network, gate: Arc<Gate>) -> Self {
         std::fs::create_dir_all(data).expect("a directory");
         let shutdown = Shutdown::default();
@@ -236,7 +236,7 @@ impl Process {
     }
 }
 
-/// Three members of a founded group.
+/// A fully formed three-member group.
 struct Cluster {
     folder: TempDir,
     network: Network,
@@ -388,7 +388,7 @@ async fn a_member_whose_join_was_interrupted_votes_after_its_next_start() {
     let stored = Membership { member: id, founding: None, has_begun_log: None };
     std::fs::write(cluster.data(3).join("member"), encode(&stored)).expect("stored");
 
-    // Recreate the state that an interrupted join leaves: a learner, and two voters.
+    // Recreate the state left by an interrupted join: one learner and two voters.
     cluster.network.silenced.write().insert(at(3));
     cluster.begin(3, false).await;
     let joining = Arc::clone(&cluster.members[&3].forming);
