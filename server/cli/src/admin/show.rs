@@ -191,7 +191,7 @@ fn status(answer: &Value) -> String {
     );
     let _ = writeln!(
         out,
-        "containers   {}, {} with too few replicas, {} missing; {} open pipelines",
+        "containers   {}, {} with too few replicas, {} missing; {} open pipeline(s)",
         scm["containers"], scm["under_replicated"], scm["missing"], scm["open_pipelines"]
     );
     let storage = &answer["storage"];
@@ -204,7 +204,7 @@ fn status(answer: &Value) -> String {
     );
     let _ = writeln!(
         out,
-        "namespace    {} buckets, {} writes in progress, {} deleted objects and {} blocks to \
+        "namespace    {} bucket(s), {} writes in progress, {} deleted objects and {} blocks to \
          reclaim",
         om["buckets"], om["open_keys"], om["deleted_pending"], scm["blocks_to_delete"]
     );
