@@ -141,9 +141,13 @@ def test_a_power_cut_shows_whether_the_disk_keeps_synced_data(disk, tmp_path, ke
         # Without `--last-seen`, the records are kept for another run.
         code, verdict, found = selftest(disk.folder, prefix=restarted)
         assert (code, verdict) == (0, "unproven") and "--last-seen" in found["power failure"]["advice"], found
+        # They are also kept after a typing mistake.
+        code, verdict, found = selftest(disk.folder, "--last-seen", f"{recording.last_seen()}000", prefix=restarted)
+        assert (code, verdict) == (1, "broken"), found
     code, verdict, found = selftest(disk.folder, "--last-seen", str(recording.last_seen()), prefix=restarted)
     assert (code, verdict) == ((0, "kept") if keeps_synced_data else (1, "broken")), found
     assert found["power failure"]["result"] == ("ok" if keeps_synced_data else "problem"), found
+    selftest(disk.folder, "--discard-records")
     assert names(disk.folder) == ["diary"]
 
 

@@ -47,6 +47,9 @@ pub struct SelftestArgs {
         conflicts_with = "minutes"
     )]
     last_seen: Option<u64>,
+    /// Delete the records of an earlier power failure test
+    #[arg(long, conflicts_with = "last_seen")]
+    discard_records: bool,
     /// Print the result as one JSON document
     #[arg(long)]
     json: bool,
@@ -141,6 +144,12 @@ impl Examination {
         limits: &Limits,
         stop: &AtomicBool,
     ) {
+        if args.discard_records
+            && let Err(error) = folder.remove_records()
+        {
+            let failed = PowerCut::Failed(format!("the records cannot be deleted: {error}"));
+            return self.findings.push(failed.finding(data));
+        }
         let verified = PowerCut::verify(&folder.power_cut(), args.last_seen)
             .filter(|verified| *verified != PowerCut::NoRestart || args.minutes.is_none());
         show("Testing the disk, which takes about ten seconds…\n");
@@ -158,10 +167,15 @@ impl Examination {
             )),
         }
         let has_problem = self.findings.iter().any(|finding| finding.level == Level::Problem);
-        // Keep the records if the user has not seen the result.
-        if verified.as_ref().is_none_or(PowerCut::is_final) && !stop.load(Ordering::Relaxed) {
+        let are_needed = verified.as_ref().is_some_and(PowerCut::needs_records);
+        if !are_needed && !stop.load(Ordering::Relaxed) {
             // If this fails, a new test fails as well and reports the error.
             let _ = folder.remove_records();
+        }
+        if are_needed {
+            show(
+                "The records of the power failure test are kept. --discard-records deletes them.\n",
+            );
         }
         let power_cut = match (verified, args.minutes) {
             (Some(verified), _) => verified,

@@ -65,9 +65,13 @@ impl PowerCut {
         outcome.map_or_else(|error| Self::Failed(error.to_string()), |()| Self::DidNotHappen)
     }
 
-    /// Returns whether the result is conclusive.
-    pub(super) fn is_final(&self) -> bool {
-        !matches!(self, Self::Unconfirmed { .. })
+    /// Returns whether another run could come to a different result. A read error can be temporary,
+    /// and a mistyped number can report a false loss or hide a real one.
+    pub(super) fn needs_records(&self) -> bool {
+        matches!(
+            self,
+            Self::Unconfirmed { .. } | Self::Survived { .. } | Self::Lost { .. } | Self::Failed(_)
+        )
     }
 
     pub(super) fn finding(&self, data: &Path) -> Finding {
@@ -104,14 +108,15 @@ impl PowerCut {
             Self::Lost { missing, confirmed } => Finding::problem(
                 TOPIC,
                 format!("the disk confirmed record {confirmed}, but then lost record {missing}"),
-                "Use a disk with power-loss protection. If a RAID controller or a hypervisor has a \
-                 write cache without a battery, turn it off. Then repeat the test.",
+                "If you mistyped --last-seen, run this command again. Otherwise, use a disk with \
+                 power-loss protection. If a RAID controller or a hypervisor has a write cache \
+                 without a battery, turn it off. Then repeat the test with --discard-records.",
             ),
             Self::NoRecords => Finding::problem(
                 TOPIC,
                 "this directory has no records of a test",
                 "Check whether it is the right directory, and whether its disk is mounted. If so, \
-                 and if no earlier run has shown the result, the disk has lost synced data.",
+                 and if you have not discarded the records, the disk has lost synced data.",
             ),
             Self::Failed(error) => {
                 Finding::problem(TOPIC, error, "Check the kernel log (`dmesg`) for disk errors.")
@@ -190,6 +195,17 @@ mod tests {
         assert_eq!(evaluate(Some(100)), PowerCut::Survived { last_seen: 100 });
         assert_eq!(evaluate(Some(101)), PowerCut::Lost { missing: 101, confirmed: 101 });
         assert_eq!(evaluate(Some(u64::MAX)), PowerCut::Lost { missing: 101, confirmed: u64::MAX });
+    }
+
+    #[test]
+    fn the_records_are_kept_after_a_mistyped_number_or_a_read_error() {
+        let found = found(1..=100, 1..=100);
+        for mistyped in [10, 1000] {
+            assert!(evaluate(&found, NEXT_BOOT, Some(mistyped)).needs_records());
+        }
+        let not_a_folder = tempfile::NamedTempFile::new().expect("a file");
+        let unreadable = PowerCut::verify(not_a_folder.path(), Some(100)).expect("a result");
+        assert!(matches!(unreadable, PowerCut::Failed(_)) && unreadable.needs_records());
     }
 
     #[test]
