@@ -5,7 +5,7 @@ SHELL := /bin/bash
 .PHONY: help run console test test-console test-long test-hadoop libraries verify fix cluster \
 	cluster-stop bench s3-tests fuzz sim sim-mutants drill-kill drill-power-cut drill-failover \
 	drill-leader drill-outages drill-catchup venv release image image-minio test-image test-chart \
-	test-applications packages test-packages docs bench-hadoop
+	test-applications packages test-packages docs bench-hadoop drill-partition prove
 
 PYTHON ?= python3
 # Data directories of `make run` and `make cluster`.
@@ -74,9 +74,10 @@ help:
 	@echo '                     run the compose files of ten applications that bundled MinIO'
 	@echo '  make sim           simulate clusters with faults from 200 seeds, see docs/simulation.md'
 	@echo '  make sim-mutants   plant bugs in the simulation and check that it finds them'
-	@echo '  make drill-kill | drill-power-cut | drill-failover | drill-leader | drill-catchup'
+	@echo '  make drill-kill | drill-power-cut | drill-failover | drill-leader | drill-catchup | drill-partition'
 	@echo '                     kill processes under load and check that no acknowledged write is lost'
 	@echo '  make drill-outages measure how long writes stop after a partition and on a full disk'
+	@echo '  make prove         run simulations and drills, and write docs/durability-report.md; can be resumed'
 	@echo '  make fuzz          fuzz the parsers for untrusted input (needs cargo-fuzz and nightly Rust)'
 	@echo '  make bench         measure throughput, latency, CPU, syncs and memory over HTTP'
 	@echo '  make bench-hadoop  compare hdfs dfs with the AWS CLI; move and delete 1,000,000 files'
@@ -239,15 +240,24 @@ fuzz:
 
 SIM := $(TARGET)/debug/trioxide-sim
 
-# The second command checks that runs can be repeated.
+# The last command checks that runs can be repeated.
 sim:
 	cargo build --locked -p sim
-	$(SIM) run --seeds $(SIM_SEEDS)
+	$(SIM) run --seeds $(SIM_SEEDS) --require-coverage --scenario raft
+	$(SIM) run --seeds $(SIM_SEEDS) --require-coverage --scenario cluster
 	$(SIM) run --seeds 1..21 --seconds 15 --twice
 
 sim-mutants:
 	cargo build --locked -p sim
 	$(SIM) mutants --seeds $(SIM_SEEDS)
+
+# For example, PROVE_ARGS='--seeds 100 --parts seeds'.
+prove: venv release
+	cargo build --locked -p sim
+	cd s3-tests && ../$(VENV) -m drills.prove --bin $(RELEASE) --sim $(SIM) --results $(TARGET)/prove $(PROVE_ARGS)
+
+drill-partition: venv release
+	cd s3-tests && ../$(VENV) -m drills.partition --bin $(RELEASE) $(DRILL_ARGS)
 
 drill-kill: venv release
 	cd s3-tests && ../$(VENV) -m drills.kill_server --bin $(RELEASE) $(DRILL_ARGS)

@@ -66,12 +66,16 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--bin", type=pathlib.Path, default=ROOT / "target/release/trioxide")
     parser.add_argument("--cuts", type=int, default=20)
+    parser.add_argument("--file-system", choices=["ext4", "xfs"],
+                        help="fail if it cannot be mounted; default: ext4 if possible")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="trioxide-drill-") as folder:
         cluster = Cluster(folder, options.bin)
         cluster.create(free_ports=True)
-        disk = VirtualDisk(pathlib.Path(folder) / "disk", cluster.folder / "data") if is_available() else None
-        if not disk:
+        disk = None
+        if options.file_system or is_available():
+            disk = VirtualDisk(cluster.folder / "disk", cluster.folder / "data", kind=options.file_system or "ext4")
+        else:
             print("cannot mount a virtual disk here, so the processes are only killed; run this as root")
         try:
             cluster.start().wait_ready(timeout=180).wait_writable()

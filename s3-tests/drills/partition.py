@@ -1,0 +1,129 @@
+"""Drill: cut one of three machines off the network while clients read back each object they PUT.
+
+Each machine is a network namespace with an OM, an SCM and a datanode. The drill always cuts off the
+machine of the OM leader. No read is stale, no acknowledged write is lost, and the other two machines
+accept writes within the limit. The drill needs root, and has its own network.
+"""
+
+import argparse
+import ctypes
+import os
+import pathlib
+import subprocess
+import tempfile
+import time
+
+from . import ROOT
+from .failover import wait_replicas
+from .power_cut import SIZES
+from cluster import Cluster
+from harness.clients import boto
+from harness.workload import Workload
+from processes import wait_until
+
+CLONE_NEWNET = 0x40000000
+GATEWAYS = "10.9.0.254"
+
+
+def ip(command, prefix=()):
+    subprocess.run([*prefix, "ip", *command.split()], check=True)
+
+
+def create_network():
+    """Moves this process to a new network namespace, which has a switch for the machines."""
+    if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET) != 0:
+        raise SystemExit(f"cannot create a network namespace: {os.strerror(ctypes.get_errno())}")
+    ip("link set lo up")
+    ip("link add switch address 02:00:00:00:00:01 type bridge")
+    ip(f"address add {GATEWAYS}/24 dev switch")
+    ip("link set switch up")
+
+
+class Machine:
+    """A network namespace that is connected to the switch. It ends with the drill."""
+
+    def __init__(self, number):
+        self.address = f"10.9.0.{number}"
+        self.holder = subprocess.Popen(["unshare", "--net", "sh", "-c", "echo; exec cat"],
+                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.holder.stdout.readline()
+        self.enter = ["nsenter", "--net", "--target", str(self.holder.pid)]
+        ip(f"link add port{number} type veth peer name eth0 netns {self.holder.pid}")
+        ip(f"link set port{number} master switch up")
+        ip(f"address add {self.address}/24 dev eth0", self.enter)
+        ip("link set eth0 up", self.enter)
+        ip("link set lo up", self.enter)
+
+    def blackhole(self, action, addresses):
+        """Starts (`add`) or stops (`delete`) dropping the packets to these addresses."""
+        for address in addresses:
+            ip(f"route {action} blackhole {address}", self.enter)
+
+
+def distribute(cluster):
+    """Moves all nodes except the gateways to three machines, and returns the machine of each."""
+    machines = [Machine(number) for number in (1, 2, 3)]
+    placed = {name: machine for role in ("om", "scm", "datanode")
+              for name, machine in zip(cluster.names(role), machines)}
+    for name, machine in placed.items():
+        cluster.process(name).command[:0] = machine.enter
+        ports = [port for kind, port in cluster.plan["nodes"][name]["ports"].items() if kind != "admin"]
+        for path in (cluster.folder / "conf").iterdir():
+            for port in ports:
+                path.write_text(path.read_text().replace(f"127.0.0.1:{port}", f"{machine.address}:{port}"))
+    return placed
+
+
+def run(cluster, placed, rounds, away, resume_limit):
+    boto(cluster.s3_urls()[0], cluster.keys, retries=8).create_bucket(Bucket="drill")
+    load = Workload(cluster.s3_urls(), cluster.keys, "drill", clients=4, sizes=SIZES, multipart=0,
+                    read_back=True).start()
+
+    def wait_for_writes():
+        began = time.monotonic()
+        wait_until(lambda: load.writes_since(began) >= 20 or load.violations, 120, "20 more writes")
+        load.raise_violations()
+
+    gaps = {}
+    for _ in range(rounds):
+        for fault in ("all machines", "the other members", "one other member"):
+            wait_for_writes()
+            machine = placed[cluster.wait_leader("om")]
+            others = sorted({other.address for other in placed.values()} - {machine.address})
+            cut = {"all machines": [*others, GATEWAYS], "the other members": others,
+                   "one other member": others[:1]}[fault]
+            at = time.monotonic()
+            machine.blackhole("add", cut)
+            time.sleep(away)
+            wait_for_writes()
+            gaps[fault] = max(gaps.get(fault, 0), load.longest_gap(at))
+            machine.blackhole("delete", cut)
+            time.sleep(away)
+    load.stop()
+    wait_replicas(cluster)
+    for fault, gap in gaps.items():
+        print(f"leader cut off from {fault}: longest time without a write {gap:.2f} s")
+    print(f"{3 * rounds} partitions: {load.total()} writes acknowledged, {load.verify()} keys intact")
+    assert max(gaps.values()) <= resume_limit, f"writes did not resume within {resume_limit} s"
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--bin", type=pathlib.Path, default=ROOT / "target/release/trioxide")
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--away", type=float, default=8.0, help="minimum seconds of each partition")
+    parser.add_argument("--resume", type=float, default=5.0, help="seconds until writes must resume")
+    options = parser.parse_args()
+    create_network()
+    with tempfile.TemporaryDirectory(prefix="trioxide-drill-") as folder:
+        cluster = Cluster(folder, options.bin).create(free_ports=True)
+        placed = distribute(cluster)
+        try:
+            cluster.start().wait_ready(*cluster.names("gateway"), timeout=180).wait_writable()
+            run(cluster, placed, options.rounds, options.away, options.resume)
+        finally:
+            cluster.kill(*cluster.names())
+
+
+if __name__ == "__main__":
+    main()
