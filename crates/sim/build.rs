@@ -1,7 +1,8 @@
-//! Exports the binary's replacement for `getrandom`, because the `getrandom` crate looks up that
-//! function at run time.
+//! Exports the replacements for the C functions that `getrandom` and `rustix` look up at run time.
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
-    println!("cargo::rustc-link-arg-bins=-Wl,--export-dynamic-symbol=getrandom");
+    for function in ["getrandom", "preadv64v2"] {
+        println!("cargo::rustc-link-arg-bins=-Wl,--export-dynamic-symbol={function}");
+    }
 }

@@ -113,6 +113,16 @@ async fn connection(
     let (io, peer) = accepted
         .map_err(|_| "the handshake took too long".to_owned())?
         .map_err(|error| error.to_string())?;
+    serve_connection(datanode, io, peer, shutdown).await
+}
+
+/// Serves blocks on one connection, whose caller has already been identified as `peer`.
+pub async fn serve_connection(
+    datanode: Arc<Datanode>,
+    io: BoxedIo,
+    peer: Peer,
+    shutdown: &runtime::Shutdown,
+) -> Result<(), String> {
     let service = service_fn(move |request| {
         let (datanode, peer) = (Arc::clone(&datanode), peer.clone());
         async move { Ok::<_, Infallible>(answer(datanode, peer, request).await) }

@@ -4,12 +4,16 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 use types::Endpoint;
 
 use crate::network::Network;
 use crate::os::{DiskId, Power};
 use crate::planted::Bug;
 use crate::process::Process;
+
+/// Reason with which a process exits after it was asked to stop.
+pub(crate) const STOPPED: &str = "stopped on request";
 
 pub(crate) struct Machine {
     pub(crate) endpoint: Endpoint,
@@ -19,6 +23,12 @@ pub(crate) struct Machine {
     /// Whether the machine's disk has had faults since the last start. They may cause the process
     /// to exit.
     pub(crate) is_excused: bool,
+    /// Whether faults may destroy synced data on this machine. Only one machine of each role is
+    /// expendable, because no cluster survives the loss of a majority's data.
+    pub(crate) is_expendable: bool,
+    pub(crate) has_blocks: bool,
+    /// Asks the process to hand over its leadership and exit.
+    pub(crate) stop: Arc<Notify>,
 }
 
 pub(crate) struct Cluster {
@@ -33,7 +43,8 @@ pub(crate) struct Violations(Arc<Mutex<Vec<String>>>);
 
 impl Violations {
     pub(crate) fn add(&self, what: String) {
-        crate::os::trace(&what);
+        crate::os::trace("violation");
+        tracing::error!(what, "violation");
         self.0.lock().push(what);
     }
 
@@ -48,7 +59,16 @@ impl Machine {
         disk: DiskId,
         start: impl Fn(DiskId) -> Process + 'static,
     ) -> Self {
-        Self { endpoint, disk, start: Box::new(start), process: None, is_excused: false }
+        Self {
+            endpoint,
+            disk,
+            start: Box::new(start),
+            process: None,
+            is_excused: false,
+            is_expendable: false,
+            has_blocks: false,
+            stop: Arc::default(),
+        }
     }
 
     pub(crate) fn is_running(&self) -> bool {
@@ -57,6 +77,7 @@ impl Machine {
 
     pub(crate) fn start(&mut self) {
         if self.process.is_none() {
+            tracing::warn!(machine = %self.endpoint, "starting");
             self.is_excused = self.disk.has_faults();
             self.process = Some((self.start)(self.disk));
         }
@@ -80,9 +101,11 @@ impl Cluster {
     pub(crate) fn collect_ended(&mut self) -> Vec<usize> {
         let mut ended = Vec::new();
         for (at, machine) in self.machines.iter_mut().enumerate() {
-            let Some(why) = machine.process.as_ref().and_then(Process::end) else { continue };
-            if machine.is_excused {
-                crate::os::trace(&format!("{} ended: {why}", machine.endpoint));
+            let cut = machine.disk.has_lost_power().then(|| "the power failed".to_owned());
+            let is_expected = cut.is_some() || machine.is_excused;
+            let Some(why) = cut.or_else(|| machine.process.as_ref()?.end()) else { continue };
+            if is_expected || why == STOPPED {
+                tracing::warn!(machine = %machine.endpoint, why, "process ended");
             } else {
                 self.violations.add(format!("{} exited unexpectedly: {why}", machine.endpoint));
             }

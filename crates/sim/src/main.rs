@@ -7,6 +7,7 @@
 
 mod checkers;
 mod cluster;
+mod counters;
 mod member;
 mod nemesis;
 mod network;
@@ -15,6 +16,7 @@ mod planted;
 mod process;
 mod roles;
 mod runner;
+mod s3;
 mod scenarios;
 mod workload;
 
@@ -23,8 +25,10 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
-use scenarios::{Report, Scenario};
-use tracing_subscriber::filter::LevelFilter;
+use scenarios::{Plan, Report, Scenario};
+use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::fmt::format::Writer;
+use tracing_subscriber::fmt::time::FormatTime;
 use tracing_subscriber::prelude::*;
 
 #[derive(Debug, Parser)]
@@ -51,11 +55,11 @@ enum Action {
 struct One {
     #[arg(long)]
     seed: u64,
-    #[arg(long, value_enum, default_value = "raft")]
-    scenario: Scenario,
-    /// Duration of the phase with faults, in simulated seconds.
-    #[arg(long, default_value_t = 50)]
-    seconds: u64,
+    #[command(flatten)]
+    options: runner::Options,
+    /// Writes the operations on registers to this file, in Jepsen's format.
+    #[arg(long)]
+    history: Option<PathBuf>,
     /// Plants this bug, which the simulation should detect.
     #[arg(long, value_enum)]
     plant: Option<planted::Bug>,
@@ -75,19 +79,31 @@ fn main() -> ExitCode {
     }
 }
 
+/// Starts each log line with the time and the machine. Reading a clock instead would advance the
+/// simulated time, and a seed would behave differently with `--log`.
+struct Stamp;
+
+impl FormatTime for Stamp {
+    fn format_time(&self, line: &mut Writer<'_>) -> std::fmt::Result {
+        write!(line, "{:8.3} {:10}", os::now().as_secs_f64(), os::machine_name())
+    }
+}
+
 /// Runs one simulation in this process.
 fn simulate(one: &One) -> ExitCode {
     os::fix_addresses();
     if let Some(level) = one.log {
         let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr);
-        tracing_subscriber::registry()
-            .with(lines.with_filter(LevelFilter::from_level(level)))
-            .init();
+        let lines = lines.with_timer(Stamp).with_ansi(false);
+        let levels = Targets::new().with_default(level).with_target("openraft", LevelFilter::OFF);
+        tracing_subscriber::registry().with(lines.with_filter(levels)).init();
     }
     if let Some(bug) = one.plant {
         planted::plant(bug);
     }
-    let dir = PathBuf::from(format!("/dev/shm/trioxide-sim-{}", std::process::id()));
+    counters::install();
+    // Messages contain this path, so its length must be the same in each run.
+    let dir = PathBuf::from(format!("/dev/shm/trioxide-sim-{:010}", std::process::id()));
     let one = one.clone();
     let (report, digest) = os::run(one.seed, || {
         if let Some(path) = &one.trace {
@@ -95,15 +111,21 @@ fn simulate(one: &One) -> ExitCode {
         }
         let built = tokio::runtime::Builder::new_current_thread().enable_time().build();
         let runtime = built.unwrap_or_else(|error| panic!("cannot create the runtime: {error}"));
-        let length = Duration::from_secs(one.seconds);
+        let runner::Options { scenario, seconds, faults } = &one.options;
+        let plan = Plan { faults: scenario.faults(faults), length: Duration::from_secs(*seconds) };
         let report = runtime.block_on(async {
-            match one.scenario {
-                Scenario::Raft => scenarios::raft::run(&dir, length).await,
+            match scenario {
+                Scenario::Raft => scenarios::raft::run(&dir, &plan).await,
+                Scenario::Cluster => scenarios::cluster::run(&dir, &plan).await,
             }
         });
         (report, os::trace_digest())
     });
     print(&one, &report, digest);
+    if let Some(path) = &one.history {
+        std::fs::write(path, &report.history)
+            .unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+    }
     let _ = std::process::Command::new("rm").arg("-rf").arg(&dir).status();
     // The threads of the simulated processes still exist, so exit without waiting for them.
     std::process::exit(if report.violations.is_empty() { 0 } else { 1 })

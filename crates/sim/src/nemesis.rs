@@ -4,12 +4,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::cluster::Cluster;
+use clap::ValueEnum;
+
+use crate::cluster::{Cluster, Machine};
 use crate::network::Link;
-use crate::os::{self, Power};
+use crate::os::{self, Power, ReadFault};
 
 /// Kinds of faults.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub(crate) enum Fault {
     Kill,
     PowerCut,
@@ -24,23 +26,34 @@ pub(crate) enum Fault {
     SyncError,
     WriteError,
     FullDisk,
+    PowerCutInSync,
+    Stop,
+    Wipe,
+    BitRot,
+    ReadError,
+    MisdirectedRead,
 }
 
-pub(crate) const FAULTS: [Fault; 13] = [
-    Fault::Kill,
-    Fault::PowerCut,
-    Fault::PowerCutOfAll,
-    Fault::Freeze,
-    Fault::Isolation,
-    Fault::OneWayPartition,
-    Fault::LossyNetwork,
-    Fault::SlowNetwork,
-    Fault::ClockJump,
-    Fault::SlowDisk,
-    Fault::SyncError,
-    Fault::WriteError,
-    Fault::FullDisk,
-];
+impl Fault {
+    /// Returns whether this fault exists only in a whole cluster.
+    pub(crate) fn needs_cluster(self) -> bool {
+        matches!(
+            self,
+            Self::Stop | Self::Wipe | Self::BitRot | Self::ReadError | Self::MisdirectedRead
+        )
+    }
+
+    fn can_hit(self, machine: &Machine) -> bool {
+        match self {
+            _ if !machine.is_running() => false,
+            Self::Wipe => machine.is_expendable,
+            Self::BitRot | Self::ReadError | Self::MisdirectedRead => {
+                machine.is_expendable && machine.has_blocks
+            }
+            _ => true,
+        }
+    }
+}
 
 /// How to end a fault.
 #[derive(Debug, Clone, Copy)]
@@ -67,16 +80,20 @@ fn millis(range: std::ops::Range<u64>) -> Duration {
 }
 
 impl Nemesis {
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(faults: &[Fault], cluster: &Cluster) -> Self {
         let some = 1 + os::below(4);
-        let chosen = FAULTS.into_iter().filter(|_| os::below(4) < some).collect();
-        let pause = millis(500..8000);
+        let mut chosen: Vec<Fault> =
+            faults.iter().copied().filter(|_| os::below(4) < some).collect();
+        if chosen.is_empty() {
+            chosen = faults.to_vec();
+        }
+        let pause = millis(1500..30_000) / cluster.machines.len() as u32;
         Self { chosen, pause, ends: BTreeMap::new(), injected: 0, counts: BTreeMap::new() }
     }
 
     /// Injects faults until this time, and then ends all faults that are still active.
     pub(crate) async fn run(&mut self, cluster: &mut Cluster, until: Duration) {
-        let mut next = os::now() + millis(0..self.pause.as_millis() as u64);
+        let mut next = os::now() + millis(0..1000);
         while os::now() < until {
             for machine in cluster.collect_ended() {
                 self.end_later(millis(200..3000), End::Restart(machine));
@@ -90,6 +107,7 @@ impl Nemesis {
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
+        tracing::warn!("all faults end");
         cluster.network.heal();
         for at in 0..cluster.machines.len() {
             end(cluster, End::Disk(at));
@@ -109,20 +127,33 @@ impl Nemesis {
             return;
         }
         let fault = self.chosen[os::below(self.chosen.len() as u64) as usize];
-        let at = os::below(cluster.machines.len() as u64) as usize;
-        if !cluster.machines[at].is_running() {
-            return;
-        }
+        let targets: Vec<usize> = (0..cluster.machines.len())
+            .filter(|at| fault.can_hit(&cluster.machines[*at]))
+            .collect();
+        let Some(&at) = targets.get(os::below(targets.len() as u64) as usize) else { return };
+        tracing::warn!(?fault, machine = %cluster.machines[at].endpoint, "injecting a fault");
         os::trace(&format!("{fault:?} at {}", cluster.machines[at].endpoint));
         *self.counts.entry(fault).or_default() += 1;
         match fault {
             Fault::Kill | Fault::PowerCut | Fault::PowerCutOfAll => self.kill(cluster, at, fault),
+            Fault::Wipe => {
+                self.kill(cluster, at, fault);
+                cluster.machines[at].disk.wipe();
+            }
+            Fault::PowerCutInSync => cluster.machines[at].disk.cut_power_after(os::below(30)),
+            Fault::Stop => cluster.machines[at].stop.notify_waiters(),
+            Fault::BitRot => cluster.machines[at].disk.rot(),
             Fault::Freeze | Fault::ClockJump => self.disturb(cluster, at, fault),
             Fault::Isolation
             | Fault::OneWayPartition
             | Fault::LossyNetwork
             | Fault::SlowNetwork => self.change_links(cluster, at, fault),
-            Fault::SlowDisk | Fault::SyncError | Fault::WriteError | Fault::FullDisk => {
+            Fault::SlowDisk
+            | Fault::SyncError
+            | Fault::WriteError
+            | Fault::FullDisk
+            | Fault::ReadError
+            | Fault::MisdirectedRead => {
                 self.break_disk(cluster, at, fault);
             }
         }
@@ -181,6 +212,8 @@ impl Nemesis {
             Fault::SyncError => machine.disk.fail_next_sync(),
             Fault::WriteError => machine.disk.fail_next_write(),
             Fault::FullDisk => machine.disk.set_full(true),
+            Fault::ReadError => machine.disk.disturb_reads(ReadFault::Error),
+            Fault::MisdirectedRead => machine.disk.disturb_reads(ReadFault::Misdirected),
             _ => machine.disk.set_slowness(2 + os::below(200)),
         }
         self.end_later(millis(100..8000), End::Disk(at));

@@ -3,20 +3,25 @@
 //! It delivers whole messages, not bytes: one request and one response per call. Messages are
 //! delayed and can be reordered. A cut link drops them, in one or both directions. As with TCP,
 //! callers notice immediately if a process dies, but they notice a cut link only after a timeout.
+//!
+//! Blocks travel over streams of bytes instead. A stream repeats lost data, as TCP does.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use datanode_api::http::{BoxedIo, Dial};
 use parking_lot::Mutex;
 use rpc::{
     CallContext, CallFault, Caller, Connect, MethodId, NotApplied, Peer, PeerRole, Reply, Service,
 };
 use runtime::Shutdown;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::runtime::Handle;
-use tokio::sync::oneshot;
+use tokio::sync::{mpsc, oneshot};
 use types::Endpoint;
 
 use crate::os::{self, Pid};
@@ -24,6 +29,11 @@ use crate::os::{self, Pid};
 /// Time after which a caller gives up on a silent peer. The real connections in `rpc` ping silent
 /// peers and have the same timeout.
 const SILENCE: Duration = Duration::from_millis(2500);
+
+/// Time after which a stream sends lost data again.
+const RETRANSMIT: Duration = Duration::from_millis(200);
+/// Size of the buffer at each end of a stream.
+const WINDOW: usize = 96 << 10;
 
 /// Condition of a link in one direction.
 #[derive(Debug, Clone, Copy, Default)]
@@ -52,20 +62,61 @@ struct Host {
     services: Arc<BTreeMap<u8, Arc<dyn Service>>>,
     /// Shuts down when the process exits, which breaks its connections.
     connections: Shutdown,
+    listener: Option<mpsc::UnboundedSender<(BoxedIo, Peer)>>,
 }
 
 impl Network {
-    /// Delivers calls for `endpoint` to the calling process from now on. Must be called within the
+    /// Adds services of the calling process, whose endpoint is `endpoint`. Must be called within the
     /// process's runtime.
     pub(crate) fn attach(&self, endpoint: &Endpoint, services: Vec<Arc<dyn Service>>) {
         let Some(pid) = os::current().filter(|pid| os::is_alive(*pid)) else { return };
-        let host = Host {
+        let mut state = self.0.lock();
+        let host = state.hosts.entry(endpoint.clone()).or_insert_with(|| Host {
             pid,
             runtime: Handle::current(),
-            services: Arc::new(services.into_iter().map(|one| (one.id(), one)).collect()),
+            services: Arc::default(),
             connections: Shutdown::default(),
-        };
-        self.0.lock().hosts.insert(endpoint.clone(), host);
+            listener: None,
+        });
+        Arc::make_mut(&mut host.services).extend(services.into_iter().map(|one| (one.id(), one)));
+    }
+
+    /// Returns the streams that other processes open to the calling process, which must be attached.
+    pub(crate) fn listen(&self, endpoint: &Endpoint) -> mpsc::UnboundedReceiver<(BoxedIo, Peer)> {
+        let (listener, accepted) = mpsc::unbounded_channel();
+        if let Some(host) = self.0.lock().hosts.get_mut(endpoint)
+            && Some(host.pid) == os::current()
+        {
+            host.listener = Some(listener);
+        }
+        accepted
+    }
+
+    /// Waits until a packet of a stream has arrived.
+    async fn transmit(&self, from: &Endpoint, to: &Endpoint) {
+        loop {
+            match self.delay(from, to) {
+                Some(delay) => return tokio::time::sleep(delay).await,
+                None => tokio::time::sleep(RETRANSMIT).await,
+            }
+        }
+    }
+
+    /// Carries one direction of a stream, until it ends or its sender dies.
+    async fn carry(
+        &self,
+        sender: Pid,
+        (from, mut source): (&Endpoint, impl AsyncRead + Unpin),
+        (to, mut sink): (&Endpoint, impl AsyncWrite + Unpin),
+    ) -> io::Result<()> {
+        let mut packet = Vec::with_capacity(WINDOW);
+        while source.read_buf(&mut packet).await? > 0 && os::is_alive(sender) {
+            self.transmit(from, to).await;
+            sink.write_all(&packet).await?;
+            packet.clear();
+        }
+        self.transmit(from, to).await;
+        sink.shutdown().await
     }
 
     /// Breaks the connections of a process that has exited.
@@ -136,6 +187,29 @@ impl Connect for Connector {
     }
 }
 
+#[async_trait]
+impl Dial for Connector {
+    async fn dial(&self, to: &Endpoint) -> io::Result<BoxedIo> {
+        let (network, me, to, pid) = (self.network.clone(), self.me.clone(), to.clone(), self.pid);
+        network.transmit(&me, &to).await;
+        network.transmit(&to, &me).await;
+        let refused = io::ErrorKind::ConnectionRefused;
+        let Host { pid: other, listener, connections, .. } = network.host(&to).ok_or(refused)?;
+        let ((client, near), (server, far)) =
+            (tokio::io::duplex(WINDOW), tokio::io::duplex(WINDOW));
+        let peer = Peer::Node { role: self.role, name: me.to_string() };
+        listener.ok_or(refused)?.send((Box::new(server), peer)).map_err(|_| refused)?;
+        connections.spawn_until(async move {
+            let (near, far) = (tokio::io::split(near), tokio::io::split(far));
+            tokio::try_join!(
+                network.carry(pid, (&me, near.0), (&to, far.1)),
+                network.carry(other, (&to, far.0), (&me, near.1)),
+            )
+        });
+        Ok(Box::new(client))
+    }
+}
+
 struct Remote {
     network: Network,
     me: Endpoint,
@@ -189,6 +263,7 @@ impl Caller for Remote {
         let outcome = tokio::select! {
             outcome = replied => outcome,
             () = host.connections.started() => return unknown("the connection ended"),
+            () = tokio::time::sleep_until(deadline.into()) => return unknown("no response in time"),
         };
         match (outcome, self.network.delay(&self.to, &self.me)) {
             (Err(_), _) => unknown("the connection ended"),

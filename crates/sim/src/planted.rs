@@ -35,6 +35,16 @@ pub(crate) enum Bug {
     EarlyCondition,
     /// A repeated request is applied again.
     RepeatedRequest,
+    /// A restarted leader trusts its old term, and serves reads until it hears of another leader.
+    RestoredLeader,
+    /// A datanode acknowledges blocks without syncing their container file.
+    UnsyncedBlock,
+    /// A block that two objects share is freed when the first of them is deleted.
+    FreedSharedBlock,
+    /// A container is copied from a replica that lacks its last block.
+    StaleRepair,
+    /// The OM forgets freed blocks without reporting them to the SCM.
+    ForgottenDeletion,
 }
 
 /// Number of the planted bug plus one, or zero if there is none.
@@ -45,6 +55,17 @@ pub(crate) fn plant(bug: Bug) {
 }
 
 impl Bug {
+    /// Returns whether this bug exists only in a whole cluster.
+    pub(crate) fn needs_cluster(self) -> bool {
+        matches!(
+            self,
+            Self::UnsyncedBlock
+                | Self::FreedSharedBlock
+                | Self::StaleRepair
+                | Self::ForgottenDeletion
+        )
+    }
+
     pub(crate) fn is_planted(self) -> bool {
         PLANTED.load(Ordering::Relaxed) == self as u8 + 1
     }

@@ -1,8 +1,12 @@
 //! Simulated processes. Each has its own thread with a runtime, and can be killed at any time.
 
 use std::future::Future;
+use std::sync::Arc;
+use std::time::Duration;
 
+use parking_lot::Mutex;
 use runtime::Shutdown;
+use tokio::runtime::Handle;
 use tokio::sync::watch;
 
 use crate::os::{self, DiskId, Pid};
@@ -58,5 +62,44 @@ impl Process {
     /// Returns the reason why the process exited on its own, if it did.
     pub(crate) fn end(&self) -> Option<String> {
         self.ended.borrow().clone()
+    }
+}
+
+/// Access from the outside to a component of a machine's current process.
+#[derive(Clone)]
+pub(crate) struct Probe<T>(Arc<Mutex<Option<(Pid, Handle, T)>>>);
+
+impl<T> Default for Probe<T> {
+    fn default() -> Self {
+        Self(Arc::default())
+    }
+}
+
+impl<T: Clone> Probe<T> {
+    /// Time after which a task is canceled, like a request whose client has given up.
+    const TIMEOUT: Duration = Duration::from_secs(8);
+
+    /// Publishes a component of the calling process.
+    pub(crate) fn set(&self, component: T) {
+        let Some(pid) = os::current().filter(|pid| os::is_alive(*pid)) else { return };
+        let former = self.0.lock().replace((pid, Handle::current(), component));
+        // Destructors of the dead process must not run in the new one, where they could use the disk.
+        std::mem::forget(former);
+    }
+
+    pub(crate) fn is_running(&self) -> bool {
+        self.0.lock().as_ref().is_some_and(|(pid, ..)| os::is_alive(*pid))
+    }
+
+    /// Runs a task in the process. Returns `None` if the process dies or the task takes too long.
+    pub(crate) async fn run<F>(&self, task: impl FnOnce(T) -> F) -> Option<F::Output>
+    where
+        F: Future<Output: Send> + Send + 'static,
+    {
+        let (pid, runtime, component) = self.0.lock().clone()?;
+        let mut running = runtime.spawn(task(component));
+        let outcome = tokio::time::timeout(Self::TIMEOUT, &mut running).await;
+        running.abort();
+        outcome.ok()?.ok().filter(|_| os::is_alive(pid))
     }
 }

@@ -11,19 +11,44 @@ use std::time::Instant;
 
 use clap::{Args, ValueEnum};
 
+use crate::nemesis::Fault;
 use crate::planted::Bug;
 use crate::scenarios::Scenario;
+
+/// Options that determine, together with the seed, what happens in a simulation.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct Options {
+    #[arg(long, value_enum, default_value = "cluster")]
+    pub(crate) scenario: Scenario,
+    /// Duration of the phase with faults, in simulated seconds.
+    #[arg(long, default_value_t = 30)]
+    pub(crate) seconds: u64,
+    /// Kinds of faults from which each seed chooses, separated by commas. The default is all kinds.
+    #[arg(long, value_enum, value_delimiter = ',')]
+    pub(crate) faults: Vec<Fault>,
+}
+
+impl Options {
+    /// Returns the arguments that simulate this seed.
+    fn arguments(&self, seed: u64) -> String {
+        let Self { scenario, seconds, faults } = self;
+        let faults: Vec<String> = faults.iter().map(name_of).collect();
+        let option = if faults.is_empty() { "" } else { " --faults " };
+        let (scenario, faults) = (name_of(scenario), faults.join(","));
+        format!("one --scenario {scenario} --seed {seed} --seconds {seconds}{option}{faults}")
+    }
+}
 
 #[derive(Debug, Args)]
 pub(crate) struct Run {
     /// Seeds to simulate, for example `1..200`. The end is exclusive.
     #[arg(long, value_parser = range)]
     seeds: Range<u64>,
-    #[arg(long, value_enum, default_value = "raft")]
-    scenario: Scenario,
-    /// Duration of the phase with faults, in simulated seconds.
-    #[arg(long, default_value_t = 50)]
-    seconds: u64,
+    #[command(flatten)]
+    options: Options,
+    /// Fails if a kind of fault occurred in none of the seeds.
+    #[arg(long)]
+    require_coverage: bool,
     /// Number of simulations to run in parallel.
     #[arg(long, default_value_t = 2)]
     jobs: usize,
@@ -72,13 +97,12 @@ fn name_of(value: &impl ValueEnum) -> String {
 
 /// Runs one seed in a new process. Returns the last line of its output, or the whole output if it
 /// failed.
-fn run_one(run: &Run, seed: u64, plant: Option<Bug>) -> Result<String, String> {
+fn run_one(options: &Options, seed: u64, plant: Option<Bug>) -> Result<String, String> {
     let program = std::env::current_exe().map_err(|error| error.to_string())?;
     let planted: Vec<String> =
         plant.iter().flat_map(|bug| ["--plant".to_owned(), name_of(bug)]).collect();
     let output = Command::new(program)
-        .args(["one", "--seed", &seed.to_string(), "--seconds", &run.seconds.to_string()])
-        .args(["--scenario", &name_of(&run.scenario)])
+        .args(options.arguments(seed).split(' '))
         .args(planted)
         .stdin(Stdio::null())
         .output()
@@ -99,10 +123,10 @@ pub(crate) fn run(run: &Run) -> ExitCode {
             if !run.seeds.contains(&seed) {
                 return;
             }
-            let mut outcome = run_one(run, seed, None);
+            let mut outcome = run_one(&run.options, seed, None);
             if run.twice
                 && let Ok(first) = &outcome
-                && run_one(run, seed, None).as_ref() != Ok(first)
+                && run_one(&run.options, seed, None).as_ref() != Ok(first)
             {
                 outcome = Err("two runs with this seed differ".to_owned());
             }
@@ -131,9 +155,15 @@ pub(crate) fn run(run: &Run) -> ExitCode {
         println!("  {fault}: {total} times in {seeds} seeds");
     }
     for seed in summary.failed.keys() {
-        println!("reproduce with: trioxide-sim one --seed {seed} --seconds {}", run.seconds);
+        println!("reproduce with: trioxide-sim {}", run.options.arguments(*seed));
     }
-    if summary.failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    let mut untested = run.options.scenario.faults(&run.options.faults);
+    untested.retain(|fault| !summary.coverage.contains_key(&format!("{fault:?}")));
+    if !untested.is_empty() {
+        println!("these faults occurred in no seed that passed: {untested:?}");
+    }
+    let is_covered = untested.is_empty() || !run.require_coverage;
+    if summary.failed.is_empty() && is_covered { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 /// For each planted bug, searches for a seed that detects it. Fails if more than one bug remains
@@ -143,16 +173,22 @@ pub(crate) fn mutants(run: &Run) -> ExitCode {
     let hidden = AtomicUsize::new(0);
     let work = || {
         while let Some(bug) = Bug::value_variants().get(next.fetch_add(1, Ordering::Relaxed)) {
+            let scenario = if bug.needs_cluster() { Scenario::Cluster } else { Scenario::Raft };
+            let options = Options { scenario, ..run.options.clone() };
             let found = run.seeds.clone().find_map(|seed| {
-                let output = run_one(run, seed, Some(*bug)).err()?;
+                let output = run_one(&options, seed, Some(*bug)).err()?;
                 let violation = output.lines().find(|line| line.starts_with("VIOLATION"))?;
                 // If the seed also fails without the planted bug, it has not detected this bug.
-                run_one(run, seed, None).ok()?;
+                run_one(&options, seed, None).ok()?;
                 Some((seed, violation.chars().take(150).collect::<String>()))
             });
             match found {
                 Some((seed, violation)) => {
-                    println!("{}: detected by seed {seed}: {violation}", name_of(bug));
+                    println!(
+                        "{}: detected by {} seed {seed}: {violation}",
+                        name_of(bug),
+                        name_of(&scenario)
+                    );
                 }
                 None => {
                     hidden.fetch_add(1, Ordering::Relaxed);

@@ -1,5 +1,6 @@
 //! Clients that read and write random registers, and the history of their operations.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -34,7 +35,7 @@ pub(crate) trait Store: Send + Sync + 'static {
 pub(crate) struct History(Mutex<Vec<(u64, Operation)>>);
 
 impl History {
-    fn add(&self, client: usize, key: u64, began: Duration, outcome: Outcome) {
+    pub(crate) fn add(&self, client: usize, key: u64, began: Duration, outcome: Outcome) {
         let (action, ended) = match outcome {
             Outcome::Done(action) => (action, Some(os::now())),
             Outcome::Unknown(action) => (action, None),
@@ -44,12 +45,13 @@ impl History {
         self.0.lock().push((key, Operation { client, action, began, ended }));
     }
 
-    pub(crate) fn len(&self) -> usize {
-        self.0.lock().len()
+    /// Returns the number of operations with a known outcome.
+    pub(crate) fn acknowledged(&self) -> usize {
+        self.0.lock().iter().filter(|(_, operation)| operation.ended.is_some()).count()
     }
 
     /// Describes each key whose operations are not linearizable.
-    pub(crate) fn violations(&self, keys: u64) -> Vec<String> {
+    pub(crate) fn violations(&self) -> Vec<String> {
         let history = self.0.lock();
         let check = |key: u64| {
             let of_key = history.iter().filter(|(of, _)| *of == key);
@@ -62,7 +64,38 @@ impl History {
                 Verdict::Violation(at) => Some(describe(key, &operations, at)),
             }
         };
-        (0..keys).filter_map(check).collect()
+        let keys: BTreeSet<u64> = history.iter().map(|(key, _)| *key).collect();
+        keys.into_iter().filter_map(check).collect()
+    }
+
+    /// Returns the history in Jepsen's format, with one event per line. Each operation has its own
+    /// process number, because a process of Jepsen ends with its first unknown outcome.
+    pub(crate) fn to_edn(&self) -> String {
+        let edn = |value: Value| value.map_or("nil".to_owned(), |value| value.to_string());
+        let mut events = Vec::new();
+        for (process, (key, operation)) in self.0.lock().iter().enumerate() {
+            let (function, value, outcome) = match operation.action {
+                Action::Read(value) => ("read", edn(value), "ok"),
+                Action::Write { expected: None, value } => ("write", edn(value), "ok"),
+                Action::Write { expected: Some(old), value } => {
+                    ("cas", format!("[{} {}]", edn(old), edn(value)), "ok")
+                }
+                Action::Rejected { expected } => {
+                    ("cas", format!("[{} nil]", edn(expected)), "fail")
+                }
+            };
+            let end = operation.ended.map_or((os::now(), "info"), |ended| (ended, outcome));
+            for (time, kind) in [(operation.began, "invoke"), end] {
+                let time = time.as_nanos();
+                let line = format!(
+                    "{{:process {process}, :type :{kind}, :f :{function}, :key {key}, \
+                     :value {value}, :time {time}}}\n"
+                );
+                events.push((time, line));
+            }
+        }
+        events.sort_by_key(|(time, _)| *time);
+        events.into_iter().map(|(_, line)| line).collect()
     }
 }
 
@@ -113,7 +146,13 @@ pub(crate) fn start(
 }
 
 /// Runs one random operation. `known` is the last value that this client saw.
-async fn step(store: &dyn Store, history: &History, client: usize, key: u64, known: &mut Value) {
+pub(crate) async fn step(
+    store: &dyn Store,
+    history: &History,
+    client: usize,
+    key: u64,
+    known: &mut Value,
+) {
     let began = os::now();
     // Write unique values, so that each read identifies the write whose value it returns.
     let value = os::random() >> 16;

@@ -3,9 +3,12 @@
 use std::process::Command;
 
 fn simulate(seed: u64) -> String {
-    let seed = seed.to_string();
+    run(&format!("one --scenario raft --seed {seed} --seconds 10"))
+}
+
+fn run(arguments: &str) -> String {
     let output = Command::new(env!("CARGO_BIN_EXE_trioxide-sim"))
-        .args(["one", "--seed", &seed, "--seconds", "10"])
+        .args(arguments.split(' '))
         .output()
         .expect("the program starts");
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
@@ -26,4 +29,14 @@ fn two_runs_with_the_same_seed_have_the_same_trace() {
 fn another_seed_has_another_trace() {
     let trace = |seed| simulate(seed).split("trace=").nth(1).map(str::to_owned);
     assert_ne!(trace(1), trace(2));
+}
+
+#[test]
+fn a_whole_cluster_survives_power_cuts_and_repeats_its_trace() {
+    let arguments = "one --scenario cluster --seed 1 --seconds 3 --faults power-cut";
+    let first = run(arguments);
+    for event in ["PowerCut=", "CheckedReplicas=", "CheckedLeaks=", "CheckedRows="] {
+        assert!(first.contains(event), "{first}");
+    }
+    assert_eq!(first, run(arguments));
 }

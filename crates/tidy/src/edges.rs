@@ -3,7 +3,7 @@
 //! `types` depends on no other package. A core depends on `types` and `tables`, and an api on
 //! `types` and `rpc`. A role depends on its own core and api. It depends on other roles only
 //! through their api packages, along gateway → om → scm ← datanode ← gateway, so that roles can be
-//! started and upgraded in a fixed order. Only `server` depends on all roles.
+//! started and upgraded in a fixed order. Only `server` and `sim` depend on all roles.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -83,6 +83,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "datanode-api",
         ],
     ),
+    ("server-membership", &["types", "runtime", "rpc", "raft-node", "server-config"]),
     ("server-config", &["types", "raft-node", "om-api"]),
     (
         "server-cli",
@@ -120,9 +121,29 @@ const EDGES: &[(&str, &[&str])] = &[
             "bucket-config",
             "server-config",
             "server-cli",
+            "server-membership",
         ],
     ),
-    ("sim", &["types", "tables", "runtime", "rpc", "raft-node"]),
+    (
+        "sim",
+        &[
+            "types",
+            "tables",
+            "runtime",
+            "rpc",
+            "raft-node",
+            "om",
+            "om-api",
+            "om-core",
+            "scm",
+            "scm-api",
+            "scm-core",
+            "datanode",
+            "datanode-api",
+            "gateway",
+            "server-membership",
+        ],
+    ),
     ("bench", &[]),
     ("tidy", &[]),
 ];

@@ -5,13 +5,7 @@
 //! a gateway begins to serve. All roles have an admin listener for health and metrics; the admin
 //! listener of a gateway also accepts administration requests.
 
-pub(crate) mod clocks;
 pub(crate) mod compose;
-#[expect(
-    unreachable_pub,
-    reason = "the macro declares public items, as it does in the api packages"
-)]
-mod formation;
 pub(crate) mod group_metrics;
 mod identity;
 mod renewal;
@@ -19,3 +13,4 @@ mod role;
 pub(crate) mod services;
 
 pub(crate) use role::{datanode, gateway, om, scm};
+pub(crate) use server_membership::{clocks, formation};

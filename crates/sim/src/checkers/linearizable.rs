@@ -131,6 +131,21 @@ impl Attempt<'_> {
 
 /// Searches for a linearization of the operations. At first, the register does not exist.
 pub(crate) fn check(operations: &[Operation]) -> Verdict {
+    // Each write with an unknown outcome doubles the search. Such a write need not have happened,
+    // so first try without those whose values no client has read.
+    let is_read = |value| operations.iter().any(|other| other.action == Action::Read(value));
+    let is_likely = |operation: &Operation| match operation.action {
+        Action::Write { value, .. } if operation.ended.is_none() => is_read(value),
+        _ => true,
+    };
+    let likely: Vec<Operation> = operations.iter().copied().filter(is_likely).collect();
+    match search(&likely) {
+        Verdict::Linearizable => Verdict::Linearizable,
+        _ => search(operations),
+    }
+}
+
+fn search(operations: &[Operation]) -> Verdict {
     let mut sorted: Vec<(usize, &Operation)> = operations.iter().enumerate().collect();
     sorted.sort_by_key(|(_, operation)| operation.began);
     let known = sorted.iter().filter(|(_, operation)| operation.ended.is_some()).count();

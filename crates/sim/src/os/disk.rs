@@ -17,9 +17,11 @@ use super::random::Random;
 use super::scheduler;
 
 /// Size of the pages whose synced content is remembered.
-const PAGE: u64 = 4096;
+pub(super) const PAGE: u64 = 4096;
 /// Size of the unit that a disk writes atomically.
 const SECTOR: usize = 512;
+/// Extension of the files in which datanodes store blocks.
+pub(super) const CONTAINER: &str = "data";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct DiskId(usize);
@@ -42,6 +44,16 @@ pub(crate) struct DiskStats {
     pub(crate) failed_writes: u64,
     pub(crate) refused_for_space: u64,
     pub(crate) slow_syncs: u64,
+    pub(crate) bad_reads: u64,
+    pub(crate) flipped_bits: u64,
+    pub(crate) interrupted_syncs: u64,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum ReadFault {
+    Error,
+    /// The disk returns the bytes of another position.
+    Misdirected,
 }
 
 /// Faults to inject into the next operations.
@@ -52,6 +64,9 @@ pub(super) struct Faults {
     pub(super) is_full: bool,
     /// Factor by which syncs are slowed down. Zero has the same effect as one.
     pub(super) slowness: u64,
+    pub(super) reads: Option<ReadFault>,
+    /// Number of syncs that succeed before the power fails during the next one.
+    syncs_until_cut: Option<u64>,
 }
 
 struct Tracked {
@@ -79,6 +94,7 @@ pub(super) struct Disk {
     files: BTreeMap<u64, Tracked>,
     renamings: Vec<Renaming>,
     next: u64,
+    has_lost_power: bool,
     pub(super) faults: Faults,
     pub(super) stats: DiskStats,
 }
@@ -119,6 +135,10 @@ impl DiskId {
         }
     }
 
+    pub(super) fn name(self) -> String {
+        with(self, |disk, _| disk.root.file_name().unwrap_or_default().display().to_string())
+    }
+
     pub(crate) fn stats(self) -> DiskStats {
         with(self, |disk, _| disk.stats)
     }
@@ -139,10 +159,30 @@ impl DiskId {
         with(self, |disk, _| disk.faults.slowness = factor);
     }
 
+    pub(crate) fn disturb_reads(self, fault: ReadFault) {
+        with(self, |disk, _| disk.faults.reads = Some(fault));
+    }
+
+    /// Cuts the power during a later sync. At a random time, there is rarely any unsynced data.
+    pub(crate) fn cut_power_after(self, syncs: u64) {
+        with(self, |disk, _| disk.faults.syncs_until_cut = Some(syncs));
+    }
+
+    pub(crate) fn has_lost_power(self) -> bool {
+        with(self, |disk, _| disk.has_lost_power)
+    }
+
+    /// Flips a bit in each container file.
+    pub(crate) fn rot(self) {
+        if let Err(error) = with(self, |disk, random| disk.rot(&disk.root.clone(), random)) {
+            scheduler::die(&format!("flipping a bit: {error}"));
+        }
+    }
+
     pub(crate) fn has_faults(self) -> bool {
         with(self, |disk, _| {
-            let Faults { fail_syncs, fail_writes, is_full, slowness: _ } = disk.faults;
-            is_full || fail_syncs + fail_writes > 0
+            let Faults { fail_syncs, fail_writes, is_full, .. } = disk.faults;
+            is_full || fail_syncs + fail_writes > 0 || disk.faults.reads.is_some()
         })
     }
 
@@ -176,9 +216,41 @@ impl Disk {
             files: BTreeMap::new(),
             renamings: Vec::new(),
             next: 0,
+            has_lost_power: false,
             faults: Faults::default(),
             stats: DiskStats::default(),
         })
+    }
+
+    /// Counts a sync, and returns whether the power fails before it is complete.
+    pub(super) fn loses_power_now(&mut self) -> bool {
+        let Some(left) = self.faults.syncs_until_cut else { return false };
+        self.faults.syncs_until_cut = left.checked_sub(1);
+        self.has_lost_power = left == 0;
+        self.stats.interrupted_syncs += u64::from(self.has_lost_power);
+        self.has_lost_power
+    }
+
+    fn rot(&mut self, folder: &Path, random: &mut Random) -> io::Result<()> {
+        for path in entries(folder)? {
+            let found = fs::metadata(&path)?;
+            if found.is_dir() {
+                self.rot(&path, random)?;
+            } else if found.len() > 0 && path.extension().is_some_and(|end| end == CONTAINER) {
+                let file = OpenOptions::new().read(true).write(true).open(path)?;
+                let (mut byte, at) = ([0], random.below(found.len()));
+                file.read_exact_at(&mut byte, at)?;
+                file.write_all_at(&[byte[0] ^ (1 << random.below(8))], at)?;
+                self.stats.flipped_bits += 1;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn link(&mut self, from: &Path, to: &Path) -> io::Result<()> {
+        fs::hard_link(from, to)?;
+        self.renamings.push(Renaming::Created(to.to_path_buf()));
+        Ok(())
     }
 
     pub(super) fn contains(&self, path: &Path) -> bool {
@@ -228,6 +300,8 @@ impl Disk {
     pub(super) fn synced(&mut self, inode: u64) {
         let length = self.length(inode);
         if let Some(tracked) = self.files.get_mut(&inode) {
+            // A page that was changed again after a failed sync has now been written as a whole.
+            tracked.failed.retain(|page, _| !tracked.former.contains_key(page));
             tracked.former.clear();
             tracked.synced_length = length;
         }
@@ -254,6 +328,7 @@ impl Disk {
     }
 
     pub(super) fn rename(&mut self, from: &Path, to: &Path) -> io::Result<()> {
+        fs::symlink_metadata(from)?;
         let replaced = if to.exists() { Some(self.new_nameless()) } else { None };
         if let Some(replaced) = &replaced {
             fs::rename(to, replaced)?;
@@ -290,19 +365,22 @@ impl Disk {
             }
             _ => return Ok(()),
         };
-        self.files.remove(&fs::metadata(gone)?.ino());
+        let found = fs::metadata(gone)?;
+        if found.nlink() == 1 {
+            self.files.remove(&found.ino());
+        }
         fs::remove_file(gone)
     }
 
     fn restart(&mut self, power: Power, random: &mut Random) -> io::Result<()> {
-        if power == Power::Lost {
+        if std::mem::take(&mut self.has_lost_power) || power == Power::Lost {
             self.lose_names(random)?;
             self.lose_pages(random)?;
         }
         let fresh = self.root.with_extension("fresh");
         let former = self.root.with_extension("former");
         let mut files = std::mem::take(&mut self.files);
-        self.copy(&self.root.clone(), &fresh, &mut files)?;
+        self.copy(&self.root.clone(), &fresh, &mut files, &mut BTreeMap::new())?;
         fs::rename(&self.root, &former)?;
         fs::rename(&fresh, &self.root)?;
         fs::remove_dir_all(former)
@@ -367,23 +445,26 @@ impl Disk {
         Ok(())
     }
 
-    /// Copies a directory, so that its files get new inodes.
+    /// Copies a directory, so that its files get new inodes. `copies` has the new path of each old
+    /// inode, which keeps hard links intact.
     fn copy(
         &mut self,
         from: &Path,
         to: &Path,
         files: &mut BTreeMap<u64, Tracked>,
+        copies: &mut BTreeMap<u64, PathBuf>,
     ) -> io::Result<()> {
         fs::create_dir(to)?;
         fs::set_permissions(to, fs::metadata(from)?.permissions())?;
-        let mut entries: Vec<PathBuf> =
-            fs::read_dir(from)?.map(|entry| entry.map(|e| e.path())).collect::<io::Result<_>>()?;
-        entries.sort_unstable();
-        for path in entries {
+        for path in entries(from)? {
             let target = to.join(path.file_name().unwrap_or_default());
             let found = fs::metadata(&path)?;
             if found.is_dir() {
-                self.copy(&path, &target, files)?;
+                self.copy(&path, &target, files, copies)?;
+                continue;
+            }
+            if let Some(copy) = copies.insert(found.ino(), target.clone()) {
+                fs::hard_link(copy, target)?;
                 continue;
             }
             let file = OpenOptions::new()
@@ -400,6 +481,14 @@ impl Disk {
         }
         Ok(())
     }
+}
+
+/// Returns the contents of a directory, in the same order on every machine.
+fn entries(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let paths = fs::read_dir(folder)?.map(|entry| Ok(entry?.path()));
+    let mut paths = paths.collect::<io::Result<Vec<_>>>()?;
+    paths.sort_unstable();
+    Ok(paths)
 }
 
 /// Ignores a missing file, because its whole directory may have been removed.

@@ -1,7 +1,7 @@
-//! Replacements for the C library functions that modify files.
+//! Replacements for the C library functions that read and modify files.
 //!
 //! They affect only files on simulated disks: changes to these files are tracked, take virtual
-//! time, and can fail. Functions that only read files, such as `stat`, are not replaced.
+//! time, and can fail. Functions that only read metadata, such as `stat`, are not replaced.
 
 #![expect(unsafe_code, reason = "defines C library functions")]
 
@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 use libc::{size_t, ssize_t};
 
-use super::disk::{self, Disk, DiskId};
+use super::disk::{self, Disk, DiskId, ReadFault};
 use super::real::{self, set_errno};
 use super::scheduler::{self, ThreadId, current_thread, with};
 use crate::planted::Bug;
@@ -110,6 +110,10 @@ impl Place {
         });
         scheduler::sleep(self.me, took);
         own_disk(self.me)?;
+        if disk::with(self.disk, |disk, _| disk.loses_power_now()) {
+            super::kill(with(|state| state.process_of(self.me)));
+            return Err(libc::EIO);
+        }
         with(|state| state.trace.disk(state.now, "sync", 0, took));
         if self.is_skipped(file) {
             return Ok(());
@@ -135,13 +139,20 @@ impl Place {
 
     /// Whether a planted bug skips this sync.
     fn is_skipped(self, file: c_int) -> bool {
-        let is_log = || {
-            let path = std::fs::read_link(format!("/proc/self/fd/{file}")).unwrap_or_default();
-            path.extension().is_some_and(|extension| extension == "seg")
-        };
         (Bug::NoFolderSync.is_planted() && self.is_folder)
-            || (Bug::ReplyBeforeSync.is_planted() && !self.is_folder && is_log())
+            || (Bug::ReplyBeforeSync.is_planted() && has_extension(file, "seg"))
+            || (Bug::UnsyncedBlock.is_planted() && has_extension(file, disk::CONTAINER))
     }
+}
+
+fn has_extension(file: c_int, wanted: &str) -> bool {
+    let path = std::fs::read_link(format!("/proc/self/fd/{file}")).unwrap_or_default();
+    path.extension().is_some_and(|extension| extension == wanted)
+}
+
+/// Prepares a write to this range of any file.
+fn before_write(file: c_int, offset: i64, length: u64) -> Result<(), c_int> {
+    place(file)?.map_or(Ok(()), |place| place.before_write(offset.cast_unsigned(), length))
 }
 
 /// # Safety
@@ -232,11 +243,7 @@ unsafe extern "C" fn pwrite64(
     length: size_t,
     offset: i64,
 ) -> ssize_t {
-    let ready = place(file).and_then(|place| match place {
-        Some(place) => place.before_write(offset.cast_unsigned(), length as u64),
-        None => Ok(()),
-    });
-    match ready {
+    match before_write(file, offset, length as u64) {
         // SAFETY: The caller upholds the contract.
         Ok(()) => unsafe { real::pwrite64(file, bytes, length, offset) },
         Err(error) => fail(error) as ssize_t,
@@ -338,4 +345,129 @@ unsafe extern "C" fn mkdir(path: *const c_char, mode: u32) -> c_int {
     }
     // SAFETY: The caller upholds the contract.
     unsafe { real::mkdir(path, mode) }
+}
+
+/// # Safety
+/// The caller must uphold the contract of the C function.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn pwritev64(
+    file: c_int,
+    slices: *const libc::iovec,
+    count: c_int,
+    offset: i64,
+) -> ssize_t {
+    // SAFETY: The caller passes this many slices.
+    let all = unsafe { std::slice::from_raw_parts(slices, count as usize) };
+    match before_write(file, offset, all.iter().map(|slice| slice.iov_len as u64).sum()) {
+        // SAFETY: The caller upholds the contract.
+        Ok(()) => unsafe { real::pwritev64(file, slices, count, offset) },
+        Err(error) => fail(error) as ssize_t,
+    }
+}
+
+/// Allocates space or punches a hole. Like a write, this is durable only after a sync.
+#[unsafe(no_mangle)]
+extern "C" fn fallocate64(file: c_int, mode: c_int, offset: i64, length: i64) -> c_int {
+    match before_write(file, offset, length.cast_unsigned()) {
+        // SAFETY: Has no preconditions.
+        Ok(()) => unsafe { real::fallocate64(file, mode, offset, length) },
+        Err(error) => fail(error),
+    }
+}
+
+/// Returns the fault of the next read. Only reads of container files have faults.
+fn read_fault(file: c_int) -> Option<ReadFault> {
+    let disk = own_disk(current_thread()?).ok()??;
+    disk::with(disk, |disk, random| {
+        let fault = disk.faults.reads?;
+        let is_hit = has_extension(file, disk::CONTAINER) && random.one_in(3);
+        disk.stats.bad_reads += u64::from(is_hit);
+        is_hit.then_some(fault)
+    })
+}
+
+/// # Safety
+/// The caller must uphold the contract of the C function.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn pread64(
+    file: c_int,
+    bytes: *mut c_void,
+    length: size_t,
+    offset: i64,
+) -> ssize_t {
+    let offset = match read_fault(file) {
+        Some(ReadFault::Error) => return fail(libc::EIO) as ssize_t,
+        Some(ReadFault::Misdirected) => (offset - disk::PAGE.cast_signed()).max(0),
+        None => offset,
+    };
+    // SAFETY: The caller upholds the contract.
+    unsafe { real::pread64(file, bytes, length, offset) }
+}
+
+/// Reads into the first slice. Half of the reads that must not wait miss the page cache.
+///
+/// # Safety
+/// The caller must uphold the contract of the C function.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn preadv64v2(
+    file: c_int,
+    slices: *const libc::iovec,
+    count: c_int,
+    offset: i64,
+    flags: c_int,
+) -> ssize_t {
+    if count == 0 {
+        return 0;
+    }
+    if flags & libc::RWF_NOWAIT != 0 && current_thread().is_some() && super::below(2) == 0 {
+        return fail(libc::EAGAIN) as ssize_t;
+    }
+    // SAFETY: The caller passes at least one valid slice.
+    unsafe { pread64(file, (*slices).iov_base, (*slices).iov_len, offset) }
+}
+
+/// Reports a disk of 64 GiB that is either half full or full, whatever the real machine has.
+///
+/// # Safety
+/// The caller must uphold the contract of the C function.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn statvfs64(path: *const c_char, status: *mut libc::statvfs64) -> c_int {
+    // SAFETY: The caller upholds the contract.
+    let (found, path) = unsafe { (real::statvfs64(path, status), path_of(path)) };
+    if found != 0 {
+        return found;
+    }
+    match at_path(&path, |disk| Ok(disk.faults.is_full)) {
+        Ok(Some(is_full)) => {
+            // SAFETY: The real function has initialized the status.
+            let status = unsafe { &mut *status };
+            status.f_frsize = disk::PAGE;
+            status.f_blocks = (64 << 30) / disk::PAGE;
+            status.f_bfree = if is_full { 0 } else { status.f_blocks / 2 };
+            status.f_bavail = status.f_bfree;
+            0
+        }
+        Ok(None) => 0,
+        Err(error) => fail(error),
+    }
+}
+
+/// # Safety
+/// The caller must uphold the contract of the C function.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn linkat(
+    from_folder: c_int,
+    from: *const c_char,
+    to_folder: c_int,
+    to: *const c_char,
+    flags: c_int,
+) -> c_int {
+    // SAFETY: The caller upholds the contract.
+    let (old, new) = unsafe { (path_of(from), path_of(to)) };
+    match at_path(&new, |disk| outcome(disk.link(&old, &new))) {
+        Ok(Some(())) => 0,
+        // SAFETY: The caller upholds the contract.
+        Ok(None) => unsafe { real::linkat(from_folder, from, to_folder, to, flags) },
+        Err(error) => fail(error),
+    }
 }

@@ -20,7 +20,7 @@ mod scheduler;
 
 use std::time::Duration;
 
-pub(crate) use disk::{DiskId, DiskStats, Power, create as create_disk};
+pub(crate) use disk::{DiskId, DiskStats, Power, ReadFault, create as create_disk};
 pub(crate) use scheduler::Pid;
 
 /// Runs `main` as the first thread of a simulation. Must be called only once, before any other
@@ -98,6 +98,14 @@ pub(crate) fn is_alive(pid: Pid) -> bool {
 /// Process of the calling thread, or `None` outside of the simulation.
 pub(crate) fn current() -> Option<Pid> {
     scheduler::current_thread().map(|thread| scheduler::with(|state| state.process_of(thread)))
+}
+
+/// Returns the name of the calling thread's machine, in brackets if its process has been killed.
+pub(crate) fn machine_name() -> String {
+    let Some(pid) = current() else { return String::new() };
+    let disk = scheduler::with(|state| state.process(pid).disk);
+    let name = disk.map(DiskId::name).unwrap_or_default();
+    if is_alive(pid) { name } else { format!("[{name}]") }
 }
 
 /// Pauses all threads of a process for `span`, as if its virtual machine had been paused.

@@ -63,6 +63,13 @@ real! {
     write(file: c_int, bytes: *const c_void, length: size_t) -> ssize_t;
     pwrite64(file: c_int, bytes: *const c_void, length: size_t, offset: i64) -> ssize_t;
     ftruncate64(file: c_int, length: i64) -> c_int;
+    pread64(file: c_int, bytes: *mut c_void, length: size_t, offset: i64) -> ssize_t;
+    pwritev64(file: c_int, slices: *const libc::iovec, count: c_int, offset: i64) -> ssize_t;
+    fallocate64(file: c_int, mode: c_int, offset: i64, length: i64) -> c_int;
+    statvfs64(path: *const c_char, status: *mut libc::statvfs64) -> c_int;
+    linkat(
+        from_folder: c_int, from: *const c_char, to_folder: c_int, to: *const c_char, flags: c_int
+    ) -> c_int;
     fsync(file: c_int) -> c_int;
     fdatasync(file: c_int) -> c_int;
     rename(from: *const c_char, to: *const c_char) -> c_int;

@@ -4,7 +4,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use async_trait::async_trait;
 use minicbor::{Decode, Encode};
@@ -12,12 +12,12 @@ use raft_node::{Core, Group, OpenError, TableMachine, TableOptions};
 use rpc::{CallContext, CallError, Never, PeerRole, Service};
 use runtime::Shutdown;
 use tables::{ReadTables, StorageFault, Table, WriteTables, decode, encode};
-use types::{GroupId, LogIndex, RequestId};
+use types::{GroupId, LogIndex};
 
+use super::context;
 use crate::checkers::linearizable::{Action, Value};
 use crate::member::Role;
 use crate::network::Connector;
-use crate::os;
 use crate::planted::Bug;
 use crate::workload::{Outcome, Store};
 
@@ -99,7 +99,8 @@ impl Role for RegistersRole {
         _: Arc<Connector>,
         _: Shutdown,
     ) -> Result<Arc<dyn Service>, String> {
-        Ok(Arc::new(RegistersServer(Arc::new(LocalRegisters { group, machine }))))
+        let former_leader = LAST_LEADER.load(Ordering::Relaxed);
+        Ok(Arc::new(RegistersServer(Arc::new(LocalRegisters { group, machine, former_leader }))))
     }
 
     fn violations(_: &dyn ReadTables) -> Result<Vec<String>, StorageFault> {
@@ -107,8 +108,13 @@ impl Role for RegistersRole {
     }
 }
 
+/// Last member that served a read as the leader, for [`Bug::RestoredLeader`].
+static LAST_LEADER: AtomicU64 = AtomicU64::new(0);
+
 /// The service on one member.
 struct LocalRegisters {
+    /// Value of [`LAST_LEADER`] when this process started.
+    former_leader: u64,
     group: Group,
     machine: Arc<TableMachine<RegistersCore>>,
 }
@@ -130,19 +136,18 @@ impl Registers for LocalRegisters {
     }
 
     async fn read(&self, cx: CallContext, key: u64) -> Result<Option<u64>, CallError<Never>> {
-        if !(Bug::ReadWithoutQuorum.is_planted() && self.group.is_leader()) {
+        let is_leader = self.group.is_leader();
+        let is_restored = Bug::RestoredLeader.is_planted()
+            && self.former_leader == self.group.me().0
+            && self.group.leader().is_none();
+        if is_leader && Bug::RestoredLeader.is_planted() {
+            LAST_LEADER.store(self.group.me().0, Ordering::Relaxed);
+        }
+        if !(is_restored || (Bug::ReadWithoutQuorum.is_planted() && is_leader)) {
             self.group.read_barrier(cx.deadline).await?;
         }
         self.machine.read(|tables, _| get(tables, key)).map_err(CallError::unavailable)
     }
-}
-
-/// Client timeout. Some elections take longer.
-const TIMEOUT: Duration = Duration::from_secs(5);
-
-fn context() -> CallContext {
-    let id = (u128::from(os::random()) << 64) | u128::from(os::random());
-    CallContext::local(RequestId::from_u128(id), TIMEOUT)
 }
 
 #[async_trait]

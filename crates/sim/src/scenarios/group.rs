@@ -11,7 +11,7 @@ use raft_node::CompactionPolicy;
 use runtime::Shutdown;
 use types::{Endpoint, MemberId};
 
-use super::{Report, coverage, watch_panics};
+use super::{Plan, Report, coverage, watch_panics};
 use crate::cluster::{Cluster, Machine, Violations};
 use crate::member::{GroupOptions, Member, Role, Running};
 use crate::nemesis::Nemesis;
@@ -33,15 +33,17 @@ pub(crate) struct GroupUnderTest {
 /// Returns the settings of a group, which depend on the seed.
 fn options(name: &str, members: u64) -> GroupOptions {
     let member = |id: u64| (MemberId(id), Endpoint(format!("{name}-{id}:1")));
-    let kept = 1 + os::below(300);
-    GroupOptions {
-        members: (1..=members).map(member).collect(),
-        compaction: CompactionPolicy {
-            flush_every: Duration::from_millis(50 + os::below(2000)),
-            log_entries: kept + os::below(300),
-            keep_entries: kept,
-            ..CompactionPolicy::default()
-        },
+    GroupOptions { members: (1..=members).map(member).collect(), compaction: compaction(300) }
+}
+
+/// Returns a random policy that keeps at most `max_kept` entries for followers that are behind.
+pub(super) fn compaction(max_kept: u64) -> CompactionPolicy {
+    let kept = 1 + os::below(max_kept);
+    CompactionPolicy {
+        flush_every: Duration::from_millis(50 + os::below(2000)),
+        log_entries: kept + os::below(max_kept),
+        keep_entries: kept,
+        ..CompactionPolicy::default()
     }
 }
 
@@ -79,7 +81,7 @@ pub(crate) async fn test(
     network: Network,
     violations: Violations,
     store: Arc<dyn Store>,
-    length: Duration,
+    plan: &Plan,
 ) -> Report {
     watch_panics(&violations);
     let GroupUnderTest { machines, parts, .. } = group;
@@ -94,15 +96,16 @@ pub(crate) async fn test(
     tokio::time::sleep(HEALTHY).await;
     workload::start(load, &store, &history, &clients);
 
-    let mut nemesis = Nemesis::new();
-    nemesis.run(&mut cluster, length).await;
+    let mut nemesis = Nemesis::new(&plan.faults, &cluster);
+    nemesis.run(&mut cluster, plan.length).await;
     clients.start();
     clients.drained(Duration::from_secs(10)).await;
     converge(&mut cluster, &parts, &*store).await;
-    history.violations(load.keys).into_iter().for_each(|what| cluster.violations.add(what));
+    history.violations().into_iter().for_each(|what| cluster.violations.add(what));
     Report {
         violations: cluster.violations.all(),
-        operations: history.len(),
+        operations: history.acknowledged(),
+        history: history.to_edn(),
         simulated: os::now(),
         coverage: coverage(&cluster, &nemesis),
     }

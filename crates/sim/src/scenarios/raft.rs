@@ -2,24 +2,23 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use rpc::{LeaderCaller, PeerRole};
 use types::Endpoint;
 
 use super::group::{self, GroupUnderTest};
-use super::{Report, Violations};
+use super::{Plan, Report, Violations};
 use crate::network::Network;
 use crate::os;
 use crate::roles::registers::{RegistersClient, RegistersRole};
 use crate::workload::Store;
 
-pub(crate) async fn run(dir: &Path, length: Duration) -> Report {
+pub(crate) async fn run(dir: &Path, plan: &Plan) -> Report {
     let (network, violations) = (Network::default(), Violations::default());
     let members = if os::below(4) == 0 { 5 } else { 3 };
     let group = GroupUnderTest::new("member", members, dir, &network, &RegistersRole);
     let connector = network.connect(&Endpoint("client:1".to_owned()), PeerRole::Gateway);
     let leader = LeaderCaller::new(&*connector, &group.endpoints);
     let store: Arc<dyn Store> = Arc::new(RegistersClient(Arc::new(leader)));
-    group::test(group, network, violations, store, length).await
+    group::test(group, network, violations, store, plan).await
 }

@@ -35,7 +35,7 @@ rpc::service! {
 }
 
 /// Clock that follows the majority of the cluster's clocks.
-pub(crate) struct ClusterClock {
+pub struct ClusterClock {
     own: Arc<dyn Clock>,
     others: Mutex<BTreeMap<Endpoint, Other>>,
     is_reported_wrong: AtomicBool,
@@ -50,9 +50,9 @@ struct Other {
 
 /// Member whose clock differs from the agreed time.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct WrongClock {
-    pub(crate) member: String,
-    pub(crate) ahead_ms: i64,
+pub struct WrongClock {
+    pub member: String,
+    pub ahead_ms: i64,
 }
 
 impl fmt::Display for WrongClock {
@@ -62,7 +62,7 @@ impl fmt::Display for WrongClock {
 }
 
 /// Formats a difference such as "5.0 s ahead".
-pub(crate) fn describe(ahead_ms: i64) -> String {
+pub fn describe(ahead_ms: i64) -> String {
     let seconds = ahead_ms.unsigned_abs() as f64 / 1000.0;
     format!("{seconds:.1} s {}", if ahead_ms < 0 { "behind" } else { "ahead" })
 }
@@ -90,12 +90,12 @@ fn agree(own: i64, others: impl IntoIterator<Item = i64>) -> i64 {
 }
 
 impl ClusterClock {
-    pub(crate) fn new(own: Arc<dyn Clock>) -> Arc<Self> {
+    pub fn new(own: Arc<dyn Clock>) -> Arc<Self> {
         Arc::new(Self { own, others: Mutex::default(), is_reported_wrong: AtomicBool::new(false) })
     }
 
     /// Reads the clocks of these members periodically until shutdown.
-    pub(crate) fn compare(
+    pub fn compare(
         self: &Arc<Self>,
         role: &'static str,
         members: Vec<Endpoint>,
@@ -158,7 +158,7 @@ impl ClusterClock {
     }
 
     /// Returns the members whose clocks are wrong. `me` is the name for this process.
-    pub(crate) fn wrong(&self, me: &str) -> Vec<WrongClock> {
+    pub fn wrong(&self, me: &str) -> Vec<WrongClock> {
         let own = milliseconds(self.own.now());
         let others = self.others();
         let agreed = agree(own, others.iter().map(|(_, time)| *time));

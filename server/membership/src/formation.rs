@@ -115,7 +115,7 @@ struct Membership {
 }
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum FormationError {
+pub enum FormationError {
     #[error("membership file {}: {source}", path.display())]
     File { path: PathBuf, source: std::io::Error },
     #[error("membership file {} is damaged", .0.display())]
@@ -128,18 +128,18 @@ pub(crate) enum FormationError {
 
 /// The configured members of a role, and which of them this process is.
 #[derive(Debug, Clone)]
-pub(crate) struct Roster {
-    pub(crate) me: Endpoint,
+pub struct Roster {
+    pub me: Endpoint,
     /// Endpoints, sorted by member name. The first member founds the group.
-    pub(crate) all: Vec<Endpoint>,
+    pub all: Vec<Endpoint>,
 }
 
 impl Roster {
-    pub(crate) fn is_founder(&self) -> bool {
+    pub fn is_founder(&self) -> bool {
         self.all.first() == Some(&self.me)
     }
 
-    pub(crate) fn others(&self) -> impl Iterator<Item = &Endpoint> {
+    pub fn others(&self) -> impl Iterator<Item = &Endpoint> {
         self.all.iter().filter(|endpoint| **endpoint != self.me)
     }
 }
@@ -165,13 +165,19 @@ fn plan_next_step(roster: &Roster, statuses: &BTreeMap<Endpoint, MembershipStatu
 
 /// Adds this process to the Raft group of its role, and handles the other members' requests about
 /// its membership.
-pub(crate) struct GroupFormation {
+pub struct GroupFormation {
     path: PathBuf,
     host: RaftHost,
     group: GroupId,
     state: Mutex<State>,
     invited: Notify,
     entropy: Arc<dyn Entropy>,
+}
+
+impl std::fmt::Debug for GroupFormation {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("GroupFormation").field("group", &self.group).finish_non_exhaustive()
+    }
 }
 
 #[derive(Default)]
@@ -181,7 +187,7 @@ struct State {
 }
 
 impl GroupFormation {
-    pub(crate) fn open(
+    pub fn open(
         data: &Path,
         host: RaftHost,
         group: GroupId,
@@ -212,7 +218,7 @@ impl GroupFormation {
 
     /// Returns once this process runs a member of the group. The member may still be a learner; a
     /// background task requests its admission until it is a voter.
-    pub(crate) async fn run(
+    pub async fn run(
         self: &Arc<Self>,
         roster: &Roster,
         machine: Arc<dyn StateMachine>,
@@ -245,7 +251,7 @@ impl GroupFormation {
     /// used.
     fn store(&self, state: &mut State, membership: Membership) -> Result<(), FormationError> {
         let fail = |source| FormationError::File { path: self.path.clone(), source };
-        crate::files::write_durably(&self.path, &encode(&membership)).map_err(fail)?;
+        server_config::write_durably(&self.path, &encode(&membership)).map_err(fail)?;
         state.membership = Some(membership);
         Ok(())
     }

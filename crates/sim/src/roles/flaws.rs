@@ -1,0 +1,76 @@
+//! Planted bugs of a whole cluster. Nothing here has an effect unless its bug is planted.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::{Bytes, BytesMut};
+use datanode_api::{ByteStream, CopyRecord, ExportKind};
+use futures_util::{StreamExt, TryStreamExt, stream};
+use rpc::{CallContext, CallFault, Caller, LeaderCaller, MethodId, Reply};
+use scm_api::{DeleteBlocks, Scm, ScmClient};
+
+use super::{context, live_blocks};
+use crate::planted::Bug;
+
+const DELETE_BLOCKS: MethodId = MethodId { service: 2, method: 6 };
+
+/// Caller that implements [`Bug::ForgottenDeletion`].
+pub(super) struct ScmCaller(pub(super) LeaderCaller);
+
+#[async_trait]
+impl Caller for ScmCaller {
+    async fn call(
+        &self,
+        method: MethodId,
+        cx: CallContext,
+        request: Bytes,
+    ) -> Result<Reply, CallFault> {
+        if method == DELETE_BLOCKS && Bug::ForgottenDeletion.is_planted() {
+            return Ok(Reply::Done(tables::encode(&()).into()));
+        }
+        self.0.call(method, cx, request).await
+    }
+}
+
+/// Implements [`Bug::FreedSharedBlock`].
+pub(super) async fn free_shared_blocks(machine: Arc<om::OmMachine>, scm: Arc<ScmClient>) {
+    let mut before = BTreeSet::new();
+    while Bug::FreedSharedBlock.is_planted() {
+        tokio::time::sleep(Duration::from_millis(500)).await;
+        let Ok(live) = machine.read(|tables, _| live_blocks(tables)) else { return };
+        let shared = live.into_iter().filter(|(_, references)| *references > 1);
+        let shared: BTreeSet<_> = shared.map(|(block, _)| block).collect();
+        let blocks: Vec<_> = before.difference(&shared).copied().collect();
+        if !blocks.is_empty() {
+            let _ = scm.delete_blocks(context(), DeleteBlocks { blocks }).await;
+        }
+        before = shared;
+    }
+}
+
+/// Implements [`Bug::StaleRepair`].
+pub(super) async fn stale_copy(copy: ByteStream, kind: ExportKind) -> io::Result<ByteStream> {
+    if !Bug::StaleRepair.is_planted() {
+        return Ok(copy);
+    }
+    let mut rest: BytesMut = copy.try_collect().await?;
+    let mut records = Vec::new();
+    while let Some(mut record) = CopyRecord::take(&mut rest).map_err(io::Error::other)? {
+        let mut data = Bytes::new();
+        match &mut record {
+            CopyRecord::Block { length, .. } if kind == ExportKind::Copy => {
+                data = rest.split_to(*length as usize).freeze();
+            }
+            CopyRecord::End { blocks } if *blocks > 0 => {
+                *blocks -= 1;
+                records.pop();
+            }
+            _ => {}
+        }
+        records.push(Ok(Bytes::from([record.to_bytes(), data].concat())));
+    }
+    Ok(stream::iter(records).boxed())
+}

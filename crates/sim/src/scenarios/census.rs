@@ -1,0 +1,178 @@
+//! Compares what the members of a cluster have stored. A successful GET proves only that one
+//! replica exists, so the census asks every datanode for every block.
+//!
+//! A check returns an error while the cluster may still be working on the problem.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::BytesMut;
+use datanode::Datanode;
+use datanode_api::{BlockAccess, ReadBlock};
+use futures_util::TryStreamExt;
+use raft_node::Core;
+use rpc::{LeaderCaller, PeerRole};
+use scm_api::token::{Access, BlockToken, Target};
+use scm_api::{ContainerPageRequest, Scm, ScmClient};
+use tables::{ReadTables, StorageFault};
+use types::{BlockId, DatanodeId, Endpoint, Replica, Timestamp};
+
+use crate::cluster::Violations;
+use crate::counters::count;
+use crate::process::Probe;
+use crate::roles::node::{Deployment, GroupMember};
+use crate::roles::{context, live_blocks};
+
+type Invariants = fn(&dyn ReadTables) -> Result<Vec<String>, StorageFault>;
+/// Intact copies of a block, by the number in the name of their datanode.
+type Copies = BTreeMap<usize, BytesMut>;
+
+pub(super) struct Census {
+    pub(super) deployment: Arc<Deployment>,
+    pub(super) oms: Vec<GroupMember<om::OmCore>>,
+    pub(super) scms: Vec<GroupMember<scm::ScmCore>>,
+    pub(super) datanodes: Vec<Probe<Arc<Datanode>>>,
+    pub(super) violations: Violations,
+}
+
+impl Census {
+    /// Checks that all members of the OM and of the SCM vote, have identical rows, and violate no
+    /// invariant. The OM's invariants include reference counts and the usage of each bucket.
+    pub(super) async fn check_groups(&self) -> Result<(), String> {
+        self.check_group(&self.oms, om_core::invariants::violations).await?;
+        self.check_group(&self.scms, scm_core::invariants::violations).await?;
+        count("CheckedRows");
+        Ok(())
+    }
+
+    async fn check_group<C: Core>(
+        &self,
+        members: &[GroupMember<C>],
+        invariants: Invariants,
+    ) -> Result<(), String> {
+        let mut first = None;
+        for member in members {
+            let inspect = member.run(|(group, machine)| async move {
+                let violations = machine.read(|tables, _| invariants(tables))?;
+                Ok::<_, StorageFault>((group.status(), machine.digest()?, violations))
+            });
+            let inspected = inspect.await.ok_or("a member is not running")?;
+            let (status, digest, violations) = inspected.map_err(|fault| fault.to_string())?;
+            violations.into_iter().for_each(|what| self.violations.add(what));
+            let voters: Vec<_> =
+                status.members.iter().filter(|one| one.voter).map(|one| one.id).collect();
+            if voters.len() != members.len() || !voters.contains(&status.me) {
+                return Err(format!("not all members vote: {status:?}"));
+            }
+            match &first {
+                None => first = Some(digest),
+                Some(first) if first.index != digest.index => {
+                    return Err(format!("members are at different indexes: {first:?}, {status:?}"));
+                }
+                Some(first) if *first != digest => self
+                    .violations
+                    .add(format!("members have different rows: {first:?}, {digest:?}")),
+                Some(_) => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that each block of an object or a part has exactly three identical copies.
+    pub(super) async fn check_replicas(&self) -> Result<(), String> {
+        let live = self.live().await?;
+        let mut wrong = BTreeMap::new();
+        for (block, copies) in self.copies(|block| live.contains_key(block)).await? {
+            if copies.values().any(|copy| Some(copy) != copies.values().next()) {
+                self.violations.add(format!("the copies of {block} differ"));
+            }
+            if copies.len() != 3 {
+                wrong.insert(block, copies.into_keys().collect::<Vec<_>>());
+            }
+        }
+        if !wrong.is_empty() {
+            return Err(format!("blocks without three copies, and their datanodes: {wrong:?}"));
+        }
+        count("CheckedReplicas");
+        Ok(())
+    }
+
+    /// Checks that the datanodes have no blocks besides those of objects and parts. The blocks of
+    /// small writes may leak by design (see [`om::Config::small_write`]), so they are exempt.
+    pub(super) async fn check_leaks(&self) -> Result<(), String> {
+        let (live, written) = (self.live().await?, self.deployment.written.lock().clone());
+        let is_large = |block: &BlockId| written.get(block) > Some(&self.deployment.small_write);
+        let unused = self.copies(|block| !live.contains_key(block) && is_large(block)).await?;
+        let leaked = unused.iter().filter(|(_, copies)| !copies.is_empty());
+        let leaked: BTreeMap<_, _> = leaked.map(|(block, copies)| (block, copies.keys())).collect();
+        if !leaked.is_empty() {
+            return Err(format!("unused blocks, and their datanodes: {leaked:?}"));
+        }
+        count("CheckedLeaks");
+        Ok(())
+    }
+
+    /// Logs the SCM's view of the cluster, which helps to explain a violation.
+    pub(super) async fn log_state(&self) {
+        let scm = self.scm(PeerRole::Admin);
+        let overview = scm.overview(context(), ()).await;
+        let datanodes = scm.datanodes(context(), ()).await;
+        let pipelines = scm.pipelines(context(), ()).await;
+        let all = ContainerPageRequest { after: None, limit: 1000 };
+        let containers = scm.containers(context(), all).await;
+        tracing::warn!(?overview, ?datanodes, ?pipelines, ?containers, "state of the SCM");
+    }
+
+    fn scm(&self, role: PeerRole) -> ScmClient {
+        let connector = self.deployment.network.connect(&Endpoint("census".to_owned()), role);
+        ScmClient(Arc::new(LeaderCaller::new(&*connector, &self.deployment.scms)))
+    }
+
+    async fn live(&self) -> Result<BTreeMap<BlockId, u64>, String> {
+        for member in &self.oms {
+            let read = member.run(|(group, machine)| async move {
+                group.read_barrier(context().deadline).await.ok()?;
+                Some(machine.read(|tables, _| live_blocks(tables)))
+            });
+            if let Some(live) = read.await.flatten() {
+                return live.map_err(|fault| fault.to_string());
+            }
+        }
+        Err("the OM has no leader".to_owned())
+    }
+
+    /// Reads the wanted ones of all blocks that were ever written, from every datanode.
+    async fn copies(
+        &self,
+        is_wanted: impl Fn(&BlockId) -> bool,
+    ) -> Result<BTreeMap<BlockId, Copies>, String> {
+        let keys = self.scm(PeerRole::Om).token_keys(context(), ()).await;
+        let keys = keys.map_err(|error| error.to_string())?;
+        let key = keys.sealing().ok_or("the SCM has no token key")?;
+        let written = self.deployment.written.lock().clone();
+        let mut found = BTreeMap::<BlockId, Copies>::new();
+        for (block, length) in written.into_iter().filter(|(block, _)| is_wanted(block)) {
+            let token = BlockToken {
+                target: Target::Block(block),
+                access: Access::Read,
+                max_length: length,
+                expires: Timestamp(u64::MAX),
+                caller: "census".to_owned(),
+            };
+            let request = ReadBlock { block, token: token.seal(key), offset: 0, length };
+            let copies = found.entry(block).or_default();
+            for (number, datanode) in (1..).zip(&self.datanodes) {
+                let copy = datanode.run(|datanode| read(datanode, request.clone())).await;
+                let copy = copy.ok_or_else(|| format!("dn-{number} does not respond"))?;
+                copies.extend(copy.map(|copy| (number, copy)));
+            }
+        }
+        Ok(found)
+    }
+}
+
+async fn read(datanode: Arc<Datanode>, request: ReadBlock) -> Option<BytesMut> {
+    datanode.ready().await;
+    let here = Replica { datanode: DatanodeId(0), endpoint: Endpoint(String::new()) };
+    datanode.read(&here, context(), request).await.ok()?.stream.try_collect().await.ok()
+}
