@@ -1,8 +1,8 @@
-//! The latest changes to the namespace, in memory.
+//! In-memory feed of recent namespace changes.
 //!
 //! Each member records the changes made by the log entries that it applies. After a restart, or
-//! after installing another member's snapshot, it has only the changes since then. A follower that
-//! needs older changes must copy the whole namespace again.
+//! after installing another member's snapshot, it has only the changes since then. A namespace
+//! follower that needs older changes must copy the whole namespace again.
 
 use std::collections::VecDeque;
 
@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use tables::StorageFault;
 use types::LogIndex;
 
-/// Default memory limit for the changes.
+/// Default memory limit for the feed.
 const LIMIT: usize = 16 << 20;
 
 /// Maximum size of one page of changes.
@@ -32,7 +32,7 @@ struct Feed {
     after: LogIndex,
     /// Last applied entry.
     last: LogIndex,
-    /// Changes made by entries whose effects are not visible in the tables yet.
+    /// Changes from log entries that are not yet visible in the tables.
     pending: Vec<(LogIndex, EntryChanges)>,
 }
 
@@ -58,13 +58,13 @@ pub(crate) struct FeedPage {
     pub(crate) more: bool,
 }
 
-/// The feed no longer contains all changes after the requested index, or has not reached that index
-/// yet. The value is the lowest index that can be requested.
+/// The requested index is outside the range that the feed retains. Contains the lowest index that
+/// can be requested.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct OutOfRange(pub(crate) LogIndex);
 
 impl ChangeFeed {
-    /// Sets the memory limit for the changes, in bytes.
+    /// Sets the feed's memory limit, in bytes.
     pub(crate) fn set_limit(&self, limit: usize) {
         let mut feed = self.0.lock();
         feed.limit = limit;
@@ -83,8 +83,8 @@ impl ChangeFeed {
         }
     }
 
-    /// Publishes the changes made by the entries after `before`, up to and including `last`. The
-    /// tables already show these changes.
+    /// Publishes the changes made by the entries after `before`, up to and including `last`. These
+    /// changes are already visible in the tables.
     pub(crate) fn applied(&self, before: LogIndex, last: LogIndex) {
         let mut feed = self.0.lock();
         let feed = &mut *feed;
@@ -141,7 +141,7 @@ impl ChangeFeed {
 }
 
 impl Feed {
-    /// Drops the oldest changes until the rest fits within the limit.
+    /// Evicts the oldest changes until the feed fits within its memory limit.
     fn trim(&mut self) {
         while self.bytes > self.limit
             && let Some((index, changes)) = self.entries.pop_front()
@@ -149,8 +149,8 @@ impl Feed {
             self.bytes -= changes.size();
             self.after = index;
         }
-        // An entry has the same size when it is added and when it is removed. Leftover bytes would
-        // permanently reduce the capacity of the feed.
+        // Size accounting must balance: any leftover bytes would permanently reduce the feed's
+        // capacity.
         assert!(!self.entries.is_empty() || self.bytes == 0, "an empty feed must use no memory");
         if self.limit == 0 {
             self.after = self.last;
@@ -237,7 +237,7 @@ mod tests {
         assert_eq!(member.page(0, 2), Ok((vec![2, 3], 3, true)));
         assert_eq!(member.page(3, 2), Ok((vec![4, 5], 5, true)));
         assert_eq!(member.page(5, 2), Ok((vec![6], 6, false)));
-        // Entries without changes also advance the follower.
+        // Log entries with no changes still advance the follower's cursor.
         member.feed.applied(LogIndex(6), LogIndex(9));
         assert_eq!(member.page(6, 2), Ok((vec![], 9, false)));
     }

@@ -1,8 +1,8 @@
 //! Creates the root administrator and the accounts, identities, keys and buckets declared in the
 //! configuration. Applying the configuration is idempotent.
 //!
-//! An invalid entry prevents a single server from starting. A valid entry may be impossible to
-//! apply at the moment, for example because the owner of a bucket has been deleted. The server then
+//! An invalid entry prevents a single server from starting. A valid entry may be temporarily
+//! impossible to apply, for example because a bucket's owner has been deleted. The server then
 //! starts anyway and retries this entry. Until that succeeds, the OM's overview reports the reason.
 //! Each entry is applied only once per process, so nothing is restored if it is deleted later.
 
@@ -26,10 +26,10 @@ use types::{BucketAddress, BucketPath, RequestId, VolumeName};
 use crate::welcome::{self, Welcome};
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
-/// Pause before the first retry. It doubles with each retry, up to `MAX_PAUSE`.
+/// Initial retry backoff. Doubles on each retry, up to `MAX_PAUSE`.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const MAX_PAUSE: Duration = Duration::from_secs(300);
-/// Number of problems that the overview reports. One mistake can cause many of them.
+/// Maximum number of problems reported in the overview. A single mistake can cause many.
 const MAX_REPORTED: usize = 100;
 const ACCESS_KEY_LETTERS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 const SECRET_LETTERS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
@@ -58,25 +58,24 @@ fn reason<R: std::fmt::Display + std::fmt::Debug>(error: CallError<R>) -> String
     }
 }
 
-/// Entries of the configuration that have not been applied yet.
+/// Configuration entries that have not been applied yet.
 #[derive(Debug)]
 pub(crate) struct PendingConfig {
-    /// Configured key pair of the root administrator. The inner `None` means that a pair is
-    /// generated if there is no administrator yet. The outer `None` means that the root
-    /// administrator has been set up.
+    /// Pending root administrator setup; `None` once it is done. `Some(None)` means that no key
+    /// pair is configured, so one is generated unless an administrator already exists.
     root: Option<Option<KeyPair>>,
     users: Vec<EnsureUser>,
     identities: Vec<EnsureIdentities>,
     kms_keys: Vec<KmsKeyId>,
     buckets: Vec<DesiredBucket>,
-    /// Message to print with a new key pair of the root administrator. `None` prints only the pair.
+    /// Welcome banner for a newly generated root key pair. If `None`, only the keys are printed.
     welcome: Option<Welcome>,
 }
 
-/// Entries that one attempt could not apply.
+/// Configuration entries that could not be applied during one attempt.
 #[derive(Debug, Default)]
 struct ConfigProblems {
-    /// Invalid entries. They cannot be applied, regardless of the contents of the store.
+    /// Entries that are invalid and can never be applied.
     invalid: Vec<BootstrapError>,
     /// Valid entries that cannot be applied in the current state of the store.
     blocked: Vec<BootstrapError>,
@@ -113,8 +112,8 @@ impl PendingConfig {
             && buckets.is_empty()
     }
 
-    /// Applies the entries that can be applied now, and reports the others to the OM. Returns the
-    /// invalid ones.
+    /// Applies as many entries as possible and reports the rest to the OM. Returns the invalid
+    /// entries.
     pub(crate) async fn ensure(
         &mut self,
         om: &OmService,
@@ -133,8 +132,8 @@ impl PendingConfig {
                 self.users.push(user);
             }
         }
-        // Applying the users can revoke administrator rights. Set up the root administrator
-        // afterwards, in case no other administrator remains.
+        // Applying the configured users may revoke admin rights, so set up root afterwards in case
+        // no administrator is left.
         if let Some(root) = self.root.take()
             && let Err(why) = ensure_root(om, root.clone(), entropy, &mut self.welcome).await
         {
@@ -171,8 +170,8 @@ impl PendingConfig {
             }
             tokio::select! {
                 () = tokio::time::sleep(pause) => pause = (pause * 2).min(MAX_PAUSE),
-                // Leadership is lost, so the last errors are no longer relevant. After the next
-                // election, retry at once.
+                // Leadership was lost, so the last errors are no longer relevant. After the next
+                // election, retry immediately.
                 _ = leadership.wait_for(|now| !now.is_me) => pause = FIRST_PAUSE,
             }
         }
@@ -224,7 +223,7 @@ async fn ensure_root(
     Ok(())
 }
 
-/// Prints the key pair to standard error instead of the log, because log files are kept.
+/// Prints the key pair to standard error instead of the log, because log files are retained.
 fn show_once(pair: &KeyPair, welcome: Option<Welcome>) {
     match welcome {
         Some(welcome) => welcome.print_with_keys(pair),
@@ -329,14 +328,14 @@ async fn ensure_bucket(
         Some(PublicAccess::PublicRead) => {
             ensure_public_read(om, &path, entropy).await.map_err(|why| BootstrapError::Bucket {
                 bucket: bucket.clone(),
-                why: format!("cannot make it publicly readable: {why}"),
+                why: format!("cannot enable public read access: {why}"),
             })
         }
     }
 }
 
 /// Adds a policy that lets everyone read the bucket. An existing policy is kept, because an
-/// administrator may have restricted the access since the first start.
+/// administrator may have restricted access since the first start.
 async fn ensure_public_read(
     om: &dyn Om,
     bucket: &BucketPath,
@@ -401,8 +400,8 @@ fn context(entropy: &dyn Entropy) -> CallContext {
     CallContext::local(RequestId::from_u128(entropy.u128()), CALL_TIMEOUT)
 }
 
-/// Generates a random string from the alphabet. The length of each alphabet is a power of two, so
-/// every character is equally likely.
+/// Generates a random string over `alphabet`. Alphabet sizes are powers of two, which avoids modulo
+/// bias.
 fn letters(entropy: &dyn Entropy, alphabet: &[u8], count: usize) -> String {
     let mut bytes = vec![0; count];
     entropy.fill(&mut bytes);

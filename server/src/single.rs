@@ -1,10 +1,10 @@
-//! `trioxide server`: all roles in one process, without sockets between them. It keeps one copy of
-//! each block and one write-ahead log.
+//! `trioxide server`: runs all roles in one process, connected by in-process calls. Blocks are not
+//! replicated, and the roles share one write-ahead log.
 //!
 //! Start order: the SCM, which allocates blocks; the datanode, which registers with the SCM; the
-//! OM, which leases blocks from the SCM; the users and buckets that the configuration names; the
-//! listeners. The listeners come last, so a client that can connect finds everything running. The
-//! shutdown order is the reverse.
+//! OM, which leases blocks from the SCM; the configured users and buckets; the listeners. The
+//! listeners come last, so a client that can connect finds everything running. The shutdown order
+//! is the reverse.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -43,8 +43,8 @@ pub(crate) async fn run(config: Config, parts: Parts) -> Result<(), Failed> {
     let folder = DataFolder::open(&config)?;
     let data = &folder.path;
     let memory = MemoryPlan::for_process(config.memory.map(|size| size.0), Roles::All);
-    // The settings were checked before MinIO's arguments and variables changed them. Check them
-    // again before the log and the administrator's keys are created.
+    // MinIO arguments and variables may have changed the settings since they were validated.
+    // Revalidate before creating the log and the administrator's keys.
     let gateway_config = compose::gateway_config(&config, &memory)?;
     let datanode_config = compose::datanode_config(&config, &memory, data, None);
     folder.check_disks(&datanode_config.disks)?;
@@ -196,7 +196,7 @@ fn own_services(listeners: &[(&str, SocketAddr)]) -> OwnServices {
     ])
 }
 
-/// Endpoint of a member that no other process calls.
+/// Placeholder endpoint for a member that has no peers.
 fn here() -> Endpoint {
     Endpoint("local".to_owned())
 }

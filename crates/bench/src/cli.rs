@@ -1,11 +1,11 @@
-//! Command line.
+//! Command-line arguments.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand};
 
-/// Measures an S3 server: its throughput, its latency, and the resources that it uses per request.
+/// Measures an S3 server's throughput, latency and per-request resource usage.
 ///
 /// Without a scenario, this runs the whole suite. `--server target/release/trioxide` starts a new
 /// single-node server for the measurement and stops it afterwards. To measure a running server,
@@ -178,11 +178,11 @@ fn parse_size(text: &str) -> Result<u64, String> {
         "KiB" => 10,
         "MiB" => 20,
         "GiB" => 30,
-        _ => return Err("expected a number of bytes, or one with KiB, MiB or GiB".to_owned()),
+        _ => return Err("expected a size in bytes, or with a KiB, MiB or GiB suffix".to_owned()),
     };
     let number: u64 = digits
         .parse()
-        .map_err(|_| "expected a number of bytes, or one with KiB, MiB or GiB".to_owned())?;
+        .map_err(|_| "expected a size in bytes, or with a KiB, MiB or GiB suffix".to_owned())?;
     number.checked_mul(1 << shift).ok_or_else(|| "the size is too large".to_owned())
 }
 

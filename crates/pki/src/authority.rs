@@ -1,4 +1,4 @@
-//! Certificate authority of a cluster.
+//! The cluster's certificate authority (CA).
 //!
 //! Private keys never leave the process that generated them. The CA takes only the public key from
 //! a signing request, so a requester cannot choose its own name or permissions. The SCM stores the
@@ -23,8 +23,8 @@ use crate::identity::{IdentityError, Issued, NodeIdentity};
 use crate::verify;
 use crate::{NodeId, NodeName, PeerRole};
 
-/// Lifetime of the CA certificate: 20 years. Renewal is not implemented yet; this lifetime leaves
-/// ample time to add it.
+/// CA certificate lifetime. CA renewal is not implemented yet, so the lifetime is a generous 20
+/// years.
 const AUTHORITY_VALIDITY: Duration = Duration::from_secs(20 * 365 * 24 * 3600);
 
 /// Certificates are backdated by this much, so that members whose clocks are slow accept them.
@@ -32,7 +32,7 @@ const BACKDATED: Duration = Duration::from_secs(3600);
 
 #[derive(Debug, thiserror::Error)]
 pub enum SignError {
-    /// The request is invalid.
+    /// The certificate signing request is invalid.
     #[error("invalid signing request: it must be for a P-256 key")]
     BadRequest,
     #[error("cannot sign the certificate")]
@@ -80,7 +80,7 @@ impl ClusterCa {
             .map_err(|_| IdentityError::Malformed("cannot parse the authority's certificate"))
     }
 
-    /// Returns the certificate and the key. The key is the most sensitive secret of the cluster.
+    /// Returns the certificate and the key. The key is the cluster's most sensitive secret.
     pub fn to_pem(&self) -> Zeroizing<String> {
         let mut pem = Zeroizing::new(self.issuer.key().serialize_pem());
         pem.push_str(&crate::identity::certificate_pem(&self.certificate));
@@ -92,7 +92,7 @@ impl ClusterCa {
     }
 
     /// Signs a certificate for the key in `request`, with the identity `role`/`name`. The caller
-    /// decides whether the requester may have this name.
+    /// decides whether the requester is entitled to this name.
     pub fn sign(
         &self,
         request: &[u8],
@@ -127,8 +127,8 @@ impl ClusterCa {
         })
     }
 
-    /// Creates an identity for the process that holds the CA. The first process of a cluster needs
-    /// this, because no other process can sign its certificate.
+    /// Issues an identity locally, without enrollment. Used by the cluster's first process, which
+    /// has no peer to sign its certificate.
     pub fn issue(
         &self,
         role: PeerRole,

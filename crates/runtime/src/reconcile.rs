@@ -54,7 +54,7 @@ pub trait Reconcile: Send + 'static {
     async fn pass(&mut self, now: Timestamp) -> Result<PassStatus<Self::Report>, PassError>;
 }
 
-/// Status of a service, for `GET /status`.
+/// A service's status, for `GET /status`.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct ReconcileStatus {
     pub passes: u64,
@@ -64,7 +64,7 @@ pub struct ReconcileStatus {
     pub last_report: Option<serde_json::Value>,
 }
 
-/// Background services of a role. Starts them, wakes them up, and reports their status.
+/// A role's background services. Starts them, wakes them up, and reports their status.
 #[derive(Debug, Clone)]
 pub struct Reconcilers {
     clock: Arc<dyn Clock>,
@@ -85,7 +85,7 @@ impl Reconcilers {
         Self { clock, shutdown, services: Arc::default() }
     }
 
-    /// Runs `service` until shutdown, with a `pause` after each pass that leaves no work.
+    /// Runs `service` until shutdown, sleeping for `pause` whenever it runs out of work.
     pub fn start<S: Reconcile>(&self, service: S, pause: Duration) {
         self.start_named(S::NAME.to_owned(), service, pause);
     }
@@ -110,8 +110,8 @@ impl Reconcilers {
         });
     }
 
-    /// Starts the next pass of a service without waiting for the pause to end. Has no effect if the
-    /// service is not running in this process.
+    /// Wakes a service so that its next pass starts immediately. Has no effect if the service is
+    /// not running in this process.
     pub fn wake(&self, name: &str) {
         if let Some(service) = self.services.lock().get(name) {
             service.wakeup.notify_one();
@@ -151,7 +151,7 @@ impl Service {
             }
             Ok(Err(PassError::NotLeader)) => {
                 *failures_in_a_row = 0;
-                debug!(service = S::NAME, "not leading, pass skipped");
+                debug!(service = S::NAME, "skipping pass: not the leader");
                 return Some(pause);
             }
             Ok(Err(error @ PassError::Failed(_))) => {

@@ -66,7 +66,7 @@ struct Host {
 }
 
 impl Network {
-    /// Adds services of the calling process, whose endpoint is `endpoint`. Must be called within the
+    /// Adds services of the calling process at `endpoint`. Must be called within the
     /// process's runtime.
     pub(crate) fn attach(&self, endpoint: &Endpoint, services: Vec<Arc<dyn Service>>) {
         let Some(pid) = os::current().filter(|pid| os::is_alive(*pid)) else { return };
@@ -81,7 +81,7 @@ impl Network {
         Arc::make_mut(&mut host.services).extend(services.into_iter().map(|one| (one.id(), one)));
     }
 
-    /// Returns the streams that other processes open to the calling process, which must be attached.
+    /// Returns the streams that others open to the calling process, which must be attached.
     pub(crate) fn listen(&self, endpoint: &Endpoint) -> mpsc::UnboundedReceiver<(BoxedIo, Peer)> {
         let (listener, accepted) = mpsc::unbounded_channel();
         if let Some(host) = self.0.lock().hosts.get_mut(endpoint)

@@ -83,7 +83,7 @@ impl<T: Clone> Probe<T> {
     pub(crate) fn set(&self, component: T) {
         let Some(pid) = os::current().filter(|pid| os::is_alive(*pid)) else { return };
         let former = self.0.lock().replace((pid, Handle::current(), component));
-        // Destructors of the dead process must not run in the new one, where they could use the disk.
+        // Destructors of the dead process must not run here, where they could use the disk.
         std::mem::forget(former);
     }
 

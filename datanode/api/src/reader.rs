@@ -1,4 +1,4 @@
-//! Reads an object's data from its blocks, and switches to another replica if one fails.
+//! Reads an object's data from its blocks, failing over between replicas as needed.
 
 use std::collections::VecDeque;
 use std::io;
@@ -12,7 +12,7 @@ use types::{BlockId, BlockLocation, Replica, RequestId};
 
 use crate::{BlockClient, ByteStream, ReadBlock};
 
-/// Part of a block.
+/// Byte range within a block.
 #[derive(Debug, Clone)]
 pub struct Piece {
     pub location: BlockLocation,
@@ -35,16 +35,16 @@ pub struct ObjectReader {
     client: BlockClient,
     request: RequestId,
     current: Option<OpenPiece>,
-    /// Next piece, opened before it is needed.
+    /// Prefetched next piece.
     prefetch: Option<Prefetch>,
     waiting: VecDeque<Piece>,
 }
 
-/// Number of bytes left in a piece when the next one is prefetched.
+/// The next piece is prefetched once this many bytes remain in the current piece.
 const OPEN_AHEAD: u64 = 1 << 20;
-/// Number of times that each replica is asked before a piece fails. The second round starts after a
-/// pause, in case a replica is restarting. A round that returns bytes resets the count, because
-/// replicas with different damaged chunks can together provide the whole block.
+/// Attempts per replica before a piece fails. The second round starts after a pause, in case a
+/// replica is restarting. A round that returns bytes resets the count, because replicas with
+/// different damaged chunks can together provide the whole block.
 const ROUNDS: usize = 2;
 const ROUND_PAUSE: Duration = Duration::from_millis(200);
 
@@ -100,7 +100,8 @@ impl ObjectReader {
         let piece = match self.prefetch.take() {
             Some(mut prefetch) => match (&mut prefetch.0).await {
                 Ok(opened) => return opened.map(Some),
-                // The task has panicked or the runtime is stopping. Try to open the piece here.
+                // The prefetch task panicked or the runtime is shutting down. Fall back to opening
+                // the piece directly.
                 Err(_) => prefetch.1.clone(),
             },
             None => match self.waiting.pop_front() {
@@ -121,7 +122,7 @@ impl Drop for Prefetch {
     }
 }
 
-/// Piece that a replica is sending.
+/// Piece being streamed from a replica.
 struct OpenPiece {
     client: BlockClient,
     request: RequestId,
@@ -176,8 +177,8 @@ impl OpenPiece {
         self.piece.length - self.done
     }
 
-    /// Returns how long to wait for a datanode that does not respond to any reader. The wait is
-    /// shorter if there are other replicas to ask.
+    /// Returns the timeout for a datanode that has stopped responding to all readers. It is shorter
+    /// if other replicas remain to be tried.
     fn silence(&self) -> Duration {
         let has_others = self.rounds == 1 && !self.untried.is_empty();
         if has_others { self.client.config.read_silence } else { self.client.config.read_stall }

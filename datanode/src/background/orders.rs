@@ -33,7 +33,7 @@ pub(crate) fn begin(datanode: &Arc<Inner>, order: Order) {
             // Do not send a heartbeat right away. The SCM would repeat the command in its reply,
             // which would cause an endless loop.
             Ok(false) => {}
-            Err(why) => warn!(?order, %why, "cannot carry out command from the SCM"),
+            Err(why) => warn!(?order, %why, "cannot execute command from the SCM"),
         }
     });
 }
@@ -64,7 +64,7 @@ fn key_of(order: &Order) -> String {
     }
 }
 
-/// Returns whether the command changed something that the SCM should learn about immediately.
+/// Executes a command. Returns whether its effect should be reported to the SCM immediately.
 async fn carry_out(datanode: &Arc<Inner>, order: Order) -> Result<bool, String> {
     match order {
         Order::CreatePipeline { pipeline, members } => {

@@ -2,7 +2,10 @@
 //!
 //! In a bucket with directories, a single command renames or deletes a whole directory. A flat
 //! bucket stores only keys, so the client renames or deletes every key in the directory. If the
-//! client is interrupted, some keys remain.
+//! client is interrupted, rerunning the command handles the remaining keys.
+//!
+//! Retrying an interrupted move would find that the target exists and nest the remaining keys
+//! inside it. To prevent this, an empty marker file in the target flags the move as unfinished.
 
 use ozone_core::messages::files::{DeleteKeys, KeyArgs, KeyNames, KeyRequest, ListKeys, RenameKey};
 use ozone_core::messages::namespace::{BucketLayout, BucketName as NamedBucket};
@@ -28,6 +31,9 @@ impl OzoneClient {
         if source == target || self.has_directories(bucket).await? {
             return self.rename_key(bucket, source.as_str(), target.as_str()).await;
         }
+        if let Some(target) = self.unfinished_move(bucket, source, target).await? {
+            return self.finish_move(bucket, source, &target).await;
+        }
         let is_directory = self.status(bucket, source).await?.is_directory;
         let target = self.new_path(bucket, source, target).await?;
         if target == *source {
@@ -36,11 +42,49 @@ impl OzoneClient {
         if !is_directory {
             return self.rename_key(bucket, source.as_str(), target.as_str()).await;
         }
-        let (from, to) = (source.directory_prefix(), target.directory_prefix());
-        if to.starts_with(&from) {
+        if target.directory_prefix().starts_with(&source.directory_prefix()) {
             let text = "a directory cannot be moved into itself";
             return Err(ClientError::status(Status::KeyRenameError, text));
         }
+        if let Some(marker) = marker(source, &target) {
+            match self.write::<ClientError>(bucket, &marker, true, |_| Ok(None)).await {
+                // A move uses no additional space, so it must succeed even when the bucket's quota
+                // is exhausted.
+                Err(ClientError::Status { status: Status::QuotaExceeded, .. }) => {}
+                outcome => outcome?,
+            }
+        }
+        self.finish_move(bucket, source, &target).await
+    }
+
+    /// Returns the new path of the directory `source` if its move to `target` was interrupted.
+    async fn unfinished_move(
+        &mut self,
+        bucket: (&VolumeName, &BucketName),
+        source: &FilePath,
+        target: &FilePath,
+    ) -> Result<Option<FilePath>, ClientError> {
+        if self.find(bucket, source).await?.is_some_and(|entry| !entry.is_directory) {
+            return Ok(None);
+        }
+        for path in [Some(target.clone()), target.child(source.name()).ok()].into_iter().flatten() {
+            if let Some(marker) = marker(source, &path)
+                && self.find(bucket, &marker).await?.is_some()
+            {
+                return Ok(Some(path));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Moves all keys of the directory `source` to its new path, and deletes the marker.
+    async fn finish_move(
+        &mut self,
+        bucket: (&VolumeName, &BucketName),
+        source: &FilePath,
+        target: &FilePath,
+    ) -> Result<(), ClientError> {
+        let (from, to) = (source.directory_prefix(), target.directory_prefix());
         let mut last = String::new();
         loop {
             let keys = self.keys(bucket, &from, last).await?;
@@ -53,13 +97,15 @@ impl OzoneClient {
                     outcome => outcome?,
                 }
             }
-            let Some(key) = keys.into_iter().last() else { return Ok(()) };
+            let Some(key) = keys.into_iter().last() else { break };
             last = key;
         }
+        let Some(marker) = marker(source, target) else { return Ok(()) };
+        self.delete_keys(bucket, vec![marker.as_str().to_owned()]).await
     }
 
-    /// Returns the new path of `source` after a move to `target` in a flat bucket. Fails if the new
-    /// path already exists, or if its parent is not a directory.
+    /// Resolves the destination path for moving `source` to `target` in a flat bucket. Fails if the
+    /// destination exists or its parent is not a directory.
     async fn new_path(
         &mut self,
         bucket: (&VolumeName, &BucketName),
@@ -106,8 +152,8 @@ impl OzoneClient {
         self.ask(Command::RenameKey, request).await.map(drop)
     }
 
-    /// Deletes a file or an empty directory. If `recursive` is set, also deletes a directory with
-    /// everything in it.
+    /// Deletes a file or an empty directory. If `recursive` is set, non-empty directories are
+    /// deleted too.
     pub async fn delete(
         &mut self,
         bucket: (&VolumeName, &BucketName),
@@ -184,7 +230,7 @@ impl OzoneClient {
         }
     }
 
-    /// Returns `None` if neither a file nor a directory has this path.
+    /// Returns `None` if nothing exists at this path.
     async fn find(
         &mut self,
         bucket: (&VolumeName, &BucketName),
@@ -210,4 +256,11 @@ impl OzoneClient {
             _ => Err(ClientError::Unexpected),
         }
     }
+}
+
+/// Returns the path of the file that marks an unfinished move, or `None` if it would be too long.
+/// Hadoop's jobs ignore files whose names begin with an underscore.
+fn marker(source: &FilePath, target: &FilePath) -> Option<FilePath> {
+    let paths = format!("{}:{}", source.as_str(), target.as_str());
+    target.child(&format!("_MOVING_{:08x}", crc_fast::crc32_iscsi(paths.as_bytes()))).ok()
 }

@@ -28,9 +28,9 @@ use crate::ClientError;
 use crate::blocks::Datanode;
 use crate::rpc::{Connection, Credentials};
 
-/// Size of written chunks.
+/// Chunk size for writes.
 const CHUNK: usize = 4 << 20;
-/// Number of bytes that each checksum of a written chunk covers.
+/// Number of bytes covered by each checksum when writing.
 const BYTES_PER_CHECKSUM: u32 = 1 << 20;
 /// Maximum number of chunk reads in flight.
 const PARALLEL: usize = 4;
@@ -38,13 +38,13 @@ const PARALLEL: usize = 4;
 const CHUNKS_PER_COMMIT: usize = 8;
 /// Time after which an idle connection is not reused, because the OM may have closed it.
 const MAX_IDLE: Duration = Duration::from_secs(10);
-/// Number of entries in a page of a directory listing.
+/// Page size for directory listings.
 const PAGE: u64 = 1_000;
 
 /// A file or directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
-    /// Path in the bucket, without slashes at either end.
+    /// Path in the bucket, without leading or trailing slashes.
     pub path: String,
     pub is_directory: bool,
     pub size: u64,
@@ -66,18 +66,23 @@ impl Entry {
     }
 }
 
-/// Client of one cluster.
+/// Client for a single cluster.
 pub struct OzoneClient {
     oms: Vec<String>,
     credentials: Credentials,
     /// Cryptographically secure source of random numbers.
     random: Box<dyn Fn() -> u128 + Send + Sync>,
-    /// TLS settings for the data port; `None` uses plain connections.
+    /// TLS settings for the data port; `None` uses plaintext connections.
     tls: Option<Arc<ClientConfig>>,
-    /// Connection to the OM in use, and the time of its last response.
+    /// Connection to the current OM, and the time of its last response.
     connection: Option<(Connection, Instant)>,
-    /// Index in `oms` of the OM in use.
+    /// Index of the current OM in `oms`.
     current: usize,
+    /// Random client id. The cluster uses it with the call number to deduplicate commands retried
+    /// after a failover.
+    id: Bytes,
+    /// Number of the current call.
+    call: u32,
     datanodes: BTreeMap<String, Datanode>,
 }
 
@@ -88,8 +93,7 @@ impl fmt::Debug for OzoneClient {
 }
 
 impl OzoneClient {
-    /// Creates a client for the OMs at these addresses. It connects when it sends the first
-    /// command.
+    /// Creates a client for the OMs at these addresses. It connects lazily, on the first command.
     pub fn new(
         oms: Vec<String>,
         credentials: Credentials,
@@ -99,6 +103,8 @@ impl OzoneClient {
         Self {
             oms,
             credentials,
+            id: Bytes::copy_from_slice(&random().to_be_bytes()),
+            call: 0,
             random: Box::new(random),
             tls,
             connection: None,
@@ -120,6 +126,7 @@ impl OzoneClient {
             version: Some(3),
             body: Some(body),
         };
+        self.call += 1;
         let mut last = ClientError::Unreachable("no OM is configured".into());
         for _ in 0..self.oms.len() {
             match self.try_to_send(&request).await {
@@ -140,10 +147,11 @@ impl OzoneClient {
             Some((connection, _)) => connection,
             None => {
                 let address = self.oms.get(self.current).cloned().unwrap_or_default();
-                Connection::open(&address, &self.credentials, (self.random)()).await?
+                Connection::open(&address, &self.credentials, self.id.clone(), (self.random)())
+                    .await?
             }
         };
-        let response = connection.call(request).await?;
+        let response = connection.call(self.call, request).await?;
         self.connection = Some((connection, Instant::now()));
         Ok(response)
     }
@@ -296,7 +304,7 @@ impl OzoneClient {
         Ok(())
     }
 
-    /// Writes a file. `next` returns its bytes piece by piece, and `None` at the end.
+    /// Writes a file, pulling chunks from `next` until it returns `None`.
     pub async fn write<E: From<ClientError>>(
         &mut self,
         bucket: (&VolumeName, &BucketName),

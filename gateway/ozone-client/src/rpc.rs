@@ -21,7 +21,7 @@ use crate::ClientError;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const CALL_TIMEOUT: Duration = Duration::from_secs(60);
-/// Maximum length of a response. A page of a listing takes far less.
+/// Maximum response length. A listing page is far smaller.
 const MAX_RESPONSE: usize = 128 << 20;
 
 /// Access key and secret key with which the client logs in.
@@ -60,7 +60,6 @@ impl Credentials {
 pub(crate) struct Connection {
     stream: TcpStream,
     client_id: Bytes,
-    next: u32,
 }
 
 impl Connection {
@@ -68,18 +67,18 @@ impl Connection {
     pub(crate) async fn open(
         address: &str,
         credentials: &Credentials,
+        client_id: Bytes,
         random: u128,
     ) -> Result<Self, ClientError> {
         let connecting = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await;
         let stream = connecting
-            .map_err(|_| ClientError::Unreachable(format!("{address} does not respond")))?
+            .map_err(|_| ClientError::Unreachable(format!("{address} is not responding")))?
             .map_err(|error| ClientError::Unreachable(format!("{address}: {error}")))?;
         stream.set_nodelay(true)?;
-        let client_id = Bytes::copy_from_slice(&random.to_be_bytes());
-        let mut connection = Self { stream, client_id, next: 0 };
+        let mut connection = Self { stream, client_id };
         timeout(CALL_TIMEOUT, connection.log_in(credentials, random))
             .await
-            .map_err(|_| ClientError::Unreachable(format!("{address} does not respond")))??;
+            .map_err(|_| ClientError::Unreachable(format!("{address} is not responding")))??;
         Ok(connection)
     }
 
@@ -93,7 +92,9 @@ impl Connection {
             login::answer(&offer, &identifier, &password, random.rotate_left(64))?;
         let end = self.sasl(&answer).await?;
         if end.token != Some(expected) {
-            return Err(ClientError::Refused("the server does not know the secret key".into()));
+            return Err(ClientError::Refused(
+                "the server failed to prove that it knows the secret key".into(),
+            ));
         }
         let context = ConnectionContext { user: None, protocol: Some(om::PROTOCOL.into()) };
         self.stream.write_all(&request(CallId::Context, &self.client_id, &context)).await?;
@@ -108,18 +109,18 @@ impl Connection {
 
     pub(crate) async fn call(
         &mut self,
+        id: u32,
         request: &om::Request,
     ) -> Result<om::Response, ClientError> {
-        self.next += 1;
-        let frame = call(self.next, &self.client_id, om::PROTOCOL, om::METHOD, request);
+        let frame = call(id, &self.client_id, om::PROTOCOL, om::METHOD, request);
         let answered = timeout(CALL_TIMEOUT, async {
             self.stream.write_all(&frame).await?;
             self.response().await
         });
         let (header, answer) = answered
             .await
-            .map_err(|_| ClientError::Unreachable("the OM does not respond".into()))??;
-        if header.call_id != self.next {
+            .map_err(|_| ClientError::Unreachable("the OM is not responding".into()))??;
+        if header.call_id != id {
             return Err(ClientError::Unexpected);
         }
         om::Response::decode(answer).map_err(|_| ClientError::Unexpected)

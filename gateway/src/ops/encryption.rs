@@ -13,8 +13,9 @@ use crate::context::OpContext;
 use crate::data::Located;
 use crate::reply::set;
 
-/// Encryption that a write requests, or the error if its headers are invalid. The error is deferred
-/// until the OM has authorized the write, because S3 reports it only to authorized requesters.
+/// The encryption settings requested for a write, or the error from parsing their headers. The
+/// error is deferred until the OM has authorized the write, because S3 reports it only to
+/// authorized requesters.
 pub(super) struct EncryptionRequest(Result<WriteEncryption, S3Error>);
 
 impl EncryptionRequest {
@@ -72,7 +73,7 @@ impl EncryptionRequest {
     }
 
     /// Returns the S3 error for an encryption request that the OM rejected. If the headers were
-    /// invalid, this is the error that describes the problem.
+    /// invalid, returns the deferred parse error instead.
     pub(super) fn rejected(&self, why: &EncryptionRejected) -> S3Error {
         match (&self.0, why) {
             (Err(error), EncryptionRejected::Unusable) => error.clone(),
@@ -155,8 +156,8 @@ fn compare_key(
     }
 }
 
-/// Returns where the bytes of an object are and how to decrypt them. Fails if the client does not
-/// have the right key.
+/// Returns an object's data location and decryption parameters. Fails if the client did not supply
+/// the correct key.
 pub(crate) fn located(
     read: &mut ObjectRead,
     customer: Option<&CustomerKey>,
@@ -181,8 +182,8 @@ pub(crate) struct Sealing {
 }
 
 impl Sealing {
-    /// Combines the OM's reply with the client's own key, if the client uses one. Returns `None` if
-    /// the object is not encrypted.
+    /// Combines the OM's reply with the customer-provided key, if any. Returns `None` if the object
+    /// is not encrypted.
     pub(crate) fn new(
         sealed: Option<EncryptionParameters>,
         customer: Option<&CustomerKey>,
@@ -219,7 +220,7 @@ impl Sealing {
     }
 }
 
-/// Encryption of an object, as shown in a response.
+/// An object's encryption settings, as reported in a response.
 #[derive(Debug, Default)]
 pub(super) struct ResponseEncryption {
     scheme: Option<EncryptionScheme>,

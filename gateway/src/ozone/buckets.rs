@@ -18,7 +18,7 @@ use super::call::{Command, refused};
 use super::refusal::{Refusal, denied, failed};
 use super::volumes::{changed_quota, quota, shown_quota, volume_refused};
 
-/// Maximum number of buckets in a response.
+/// Maximum number of buckets per response.
 const MAX_LISTED: u32 = 1_000;
 /// Storage type `DISK`.
 const DISK: i32 = 1;
@@ -48,7 +48,8 @@ impl Command<'_> {
             by: self.cx.by(),
             bucket: path.clone(),
             location: None,
-            // Clients send the name of the local user, who may not exist here.
+            // Ignore the owner: clients send their OS user name, which may not exist in this
+            // cluster.
             owner: None,
             object_lock: false,
             ownership: None,
@@ -84,8 +85,8 @@ impl Command<'_> {
         Ok(Empty {})
     }
 
-    /// Deletes a newly created bucket whose quota was refused. Returns the error for the command
-    /// that created the bucket.
+    /// Rolls back a newly created bucket whose quota was rejected. Returns the error to report for
+    /// the create command.
     async fn undo_creation(&self, info: &BucketInfo, refusal: Refusal) -> Refusal {
         let name = BucketName { volume: info.volume.clone(), bucket: info.bucket.clone() };
         match self.delete_bucket(&name).await {
@@ -126,7 +127,7 @@ impl Command<'_> {
         request: SetBucketProperty,
     ) -> Result<PropertySet, Refusal> {
         let change = request.change.ok_or_else(|| {
-            Refusal::new(Status::InvalidRequest, "the request does not name a bucket")
+            Refusal::new(Status::InvalidRequest, "the request does not specify a bucket")
         })?;
         if change.is_versioned.is_some() || change.owner.is_some() {
             return Err(Refusal::not_supported("changing a bucket's versioning or owner"));
@@ -169,7 +170,7 @@ fn check_storage(
         key == GDPR && value.as_ref().is_some_and(|value| value.eq_ignore_ascii_case("true"))
     };
     if encryption.is_some() {
-        return Err(Refusal::not_supported("an encryption key for a bucket"));
+        return Err(Refusal::not_supported("a per-bucket encryption key"));
     }
     if replication.is_some_and(|replication| replication.erasure_coding.is_some()) {
         return Err(Refusal::not_supported("erasure coding"));

@@ -22,6 +22,7 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::time::timeout;
 use tracing::debug;
 
+use super::call::stable_id;
 use super::identity::{Caller, Refused};
 use super::refusal::Refusal;
 use super::{FrontEnd, accept};
@@ -35,10 +36,10 @@ const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(180);
 /// Time limit for sending a response to a client.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
-/// Maximum number of calls in progress on one connection. A Hadoop process uses one connection for
-/// all of its threads.
+/// Maximum number of in-flight calls per connection. A Hadoop process uses one connection for all
+/// of its threads.
 const MAX_CALLS: usize = 64;
-/// Maximum size of a frame that needs no memory reservation.
+/// Frames up to this size need no memory reservation.
 const SMALL_FRAME: usize = 16 << 10;
 /// Maximum number of fields in a request. A commit with 20,000 blocks has about 400,000 fields.
 /// Each field takes about `FIELD_BYTES` in memory.
@@ -57,9 +58,9 @@ enum Ended {
     Opening(#[from] InvalidOpening),
     #[error(transparent)]
     Frame(#[from] InvalidFrame),
-    #[error("a frame of {0} bytes is too long")]
+    #[error("RPC frame too large: {0} bytes")]
     TooLong(usize),
-    #[error("a request has {0} fields, more than any client needs")]
+    #[error("request has too many fields: {0}")]
     TooManyFields(usize),
     #[error("a message arrived out of order")]
     Order,
@@ -78,10 +79,10 @@ pub(super) async fn serve(front: Arc<FrontEnd>, listener: TcpListener, shutdown:
             slot: Arc::new(slot),
             shutdown: shutdown.clone(),
         };
-        // Shutdown waits until calls in progress have completed.
+        // Shutdown waits for in-flight calls to complete.
         drop(shutdown.spawn(async move {
             if let Err(error) = connection.run(stream).await {
-                debug!(%remote, %error, "connection of an Ozone client ended");
+                debug!(%remote, %error, "Ozone client connection closed");
             }
         }));
     }
@@ -160,7 +161,7 @@ impl Connection {
         }
     }
 
-    /// Identifies a client that sends a user name without proof.
+    /// Identifies a client that presents only an unauthenticated user name.
     async fn claimed(&self, read: &mut OwnedReadHalf) -> Result<Caller, Ended> {
         let Frame::Context(context) = first_frame(read).await? else { return Err(Ended::Order) };
         check_protocol(&context)?;
@@ -262,7 +263,7 @@ async fn reserve_for_fields(
     let memory = pool.reserve(memory_user, needed - reserved, &pace);
     timeout(limit, memory).await.map(Some).map_err(|_| {
         let text = "the gateway has too little free memory for this request; retry later";
-        Refusal::new(om::Status::ScmInSafeMode, text)
+        Refusal::busy(text)
     })
 }
 
@@ -295,8 +296,8 @@ async fn read_frame(read: &mut OwnedReadHalf, length: usize) -> Result<Bytes, En
     Ok(frame.freeze())
 }
 
-/// Executes a call and returns its response. If there is a `refusal`, the response contains it, and
-/// the request is not decoded.
+/// Executes a call and returns its response. If `refusal` is set, responds with that error without
+/// decoding the request.
 async fn answer(
     front: &Arc<FrontEnd>,
     caller: &Caller,
@@ -313,16 +314,18 @@ async fn answer(
     if call.method.method != om::METHOD {
         return refuse(Exception::NoSuchMethod, "the OM has no such method");
     }
+    let respond = |outcome: Result<om::Response, String>| match outcome {
+        Ok(response) => success(id, &call.client_id, &response),
+        Err(message) => refuse(Exception::LeaderNotReady, &message),
+    };
     if let Some(refusal) = refusal {
         let om::CommandNumber { command } =
             om::CommandNumber::decode(call.request).unwrap_or_default();
-        return success(id, &call.client_id, &front.refuse(caller, command, refusal));
+        return respond(front.refuse(caller, command, refusal));
     }
+    let stable_id = stable_id(caller, &call);
     match om::Request::decode(call.request) {
-        Ok(request) => match front.answer(caller, request).await {
-            Ok(response) => success(id, &call.client_id, &response),
-            Err(message) => refuse(Exception::LeaderNotReady, &message),
-        },
+        Ok(request) => respond(front.answer(caller, request, stable_id).await),
         Err(error) => refuse(Exception::NoSuchMethod, &format!("invalid request: {error}")),
     }
 }
@@ -370,7 +373,8 @@ mod tests {
         assert!(next.as_mut().now_or_never().is_none());
         let (fields, limit) = (4 * MIB / FIELD_BYTES, Duration::from_millis(20));
         let refused = reserve_for_fields(&pool, &user(1), 2 * MIB, fields, limit).await;
-        assert_eq!(refused.expect_err("no memory").status, om::Status::ScmInSafeMode);
+        let refusal = refused.expect_err("no memory");
+        assert_eq!((refusal.status, refusal.can_repeat), (om::Status::ScmInSafeMode, true));
         assert!(next.as_mut().now_or_never().is_none(), "the frame is still in memory");
         drop(frame);
         assert!(next.now_or_never().is_some());

@@ -28,7 +28,7 @@ pub(super) struct Caller {
     pub(super) access_key: AccessKeyId,
     pub(super) user: DisplayUser,
     pub(super) remote: SocketAddr,
-    /// Address of this gateway that the client connected to.
+    /// The local address that the client connected to.
     pub(super) local: SocketAddr,
 }
 
@@ -56,7 +56,7 @@ pub(super) enum Refused {
          admin ozone-token`, or add the user to the server's setting ozone.simple_users"
     )]
     NoToken { user: String },
-    #[error("cannot check the token now: {0}")]
+    #[error("token verification is temporarily unavailable: {0}")]
     Unavailable(String),
 }
 
@@ -66,7 +66,7 @@ impl Refused {
             Self::Protocol => Exception::NoSuchProtocol,
             Self::Login(_) | Self::NoToken { .. } => Exception::AccessControl,
             Self::Token { .. } => Exception::InvalidToken,
-            // This makes the client try another gateway.
+            // This exception makes the client fail over to another gateway.
             Self::Unavailable(_) => Exception::Other,
         }
     }
@@ -103,7 +103,8 @@ impl FrontEnd {
         }
     }
 
-    /// Identifies a client that has no token. Only the configuration can allow this.
+    /// Identifies a client that connects without a token. The configuration must explicitly allow
+    /// its user name.
     pub(super) async fn claimed(&self, user: &str) -> Result<Caller, Refused> {
         let users = &self.config.simple_users;
         let access_key = users
@@ -133,7 +134,7 @@ impl FrontEnd {
         }
     }
 
-    /// Throttles clients that guess passwords, in the same way as clients that guess signatures.
+    /// Throttles password guessing in the same way as signature guessing.
     async fn delay(&self, from: IpAddr, access_key: &str) {
         let error = S3Error::new(S3ErrorCode::SignatureDoesNotMatch)
             .field("AWSAccessKeyId", access_key.to_owned());

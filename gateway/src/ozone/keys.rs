@@ -18,9 +18,9 @@ use super::call::{Bucket, Command, refused};
 use super::files::PathTarget;
 use super::refusal::{Refusal, conflict, failed};
 
-/// Maximum number of keys that one request deletes.
+/// Maximum number of keys per delete request.
 const MAX_DELETES: usize = 100_000;
-/// Maximum number of keys that the OM deletes with one log entry.
+/// Maximum number of keys deleted per OM call (one Raft log entry).
 const DELETES_PER_CALL: usize = 1_000;
 
 fn no_such_key(key: &str) -> Refusal {
@@ -67,7 +67,15 @@ impl Command<'_> {
         }
         let (source, target) = (FilePath::parse(&args.key)?, FilePath::parse(&to)?);
         let found = self.find(&bucket, &source, BlockSelection::None).await?;
-        let found = found.ok_or_else(|| no_such_key(&args.key))?;
+        let Some(found) = found else {
+            // If the source is missing, an earlier attempt may have renamed it. Only the OM can
+            // tell.
+            let target = if target.is_root() { target.child(source.name())? } else { target };
+            return match source.file_key().zip(target.file_key()) {
+                Some((from, to)) if from != to => self.rename_key(&bucket, from, to).await,
+                _ => Err(no_such_key(&args.key)),
+            };
+        };
         if source == target {
             return Ok(Empty {});
         }
@@ -89,7 +97,7 @@ impl Command<'_> {
         }
     }
 
-    /// Checks that the parent directory of the new name exists. Other writes create missing
+    /// Checks that the rename target's parent directory exists. Other writes create missing
     /// parents.
     async fn check_parent(&self, bucket: &Bucket, target: &FilePath) -> Result<(), Refusal> {
         let Some(parent) = target.parent() else { return Ok(()) };
@@ -121,7 +129,7 @@ impl Command<'_> {
             conditions: ReadConditions::default(),
             token: None,
         };
-        match self.cx.om().rename_key(self.cx.call(), request).await {
+        match self.cx.om().rename_key(self.only_change(), request).await {
             Ok(_) => Ok(Empty {}),
             Err(CallError::Rejected(rejection)) => Err(match rejection {
                 RenameRejected::Bucket(why) => refused(why, &bucket.path),
@@ -150,7 +158,7 @@ impl Command<'_> {
     async fn delete(&self, bucket: &Bucket, name: &str, recursive: bool) -> Result<(), Refusal> {
         let deletion = KeyDeletion { recursive, ..self.deletion(bucket, name).await? };
         let request = DeleteKey { by: self.cx.by(), bucket: bucket.path.clone(), deletion };
-        match self.cx.om().delete_key(self.cx.call(), request).await {
+        match self.cx.om().delete_key(self.only_change(), request).await {
             Ok(_) => Ok(()),
             Err(CallError::Rejected(rejection)) => Err(not_deleted(bucket, name, rejection)),
             Err(error) => Err(failed(&error)),
@@ -162,9 +170,11 @@ impl Command<'_> {
         let key = if bucket.has_directories() {
             let path = FilePath::parse(name)?;
             match self.find(bucket, &path, BlockSelection::None).await? {
-                Some(PathTarget::File(_)) => path.file_key(),
+                // If the key is missing, an earlier attempt may have deleted it. Only the OM can
+                // tell.
+                Some(PathTarget::File(_)) | None => path.file_key(),
                 Some(PathTarget::Directory(_)) => path.directory_key(),
-                Some(PathTarget::Root) | None => None,
+                Some(PathTarget::Root) => None,
             }
         } else {
             Some(parse_key(name)?)
@@ -201,7 +211,8 @@ impl Command<'_> {
         })
     }
 
-    /// Deletes up to [`DELETES_PER_CALL`] keys with one log entry. Returns the outcome for each.
+    /// Deletes up to [`DELETES_PER_CALL`] keys in a single OM call. Returns the outcome for each
+    /// key.
     async fn delete_many(&self, bucket: &Bucket, names: &[String]) -> Vec<Result<(), Refusal>> {
         let mut deletions = Vec::with_capacity(names.len());
         let mut outcomes = Vec::with_capacity(names.len());

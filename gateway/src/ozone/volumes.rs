@@ -22,8 +22,8 @@ impl Command<'_> {
     pub(super) async fn create_volume(&self, request: CreateVolume) -> Result<Empty, Refusal> {
         let info = request.info;
         let name = parse_volume(&info.volume)?;
-        // If the user does not name an owner, clients send the local user as both owner and
-        // administrator. The local user may not exist here, so the requester becomes the owner.
+        // By default, clients send their OS user name as both owner and administrator. That user
+        // may not exist in this cluster, so the requester becomes the owner.
         let owner = Some(info.owner).filter(|owner| *owner != info.admin).map(UserId);
         let quota = Quota {
             bytes: quota(info.quota_bytes),
@@ -71,8 +71,8 @@ impl Command<'_> {
         let is_by_user = request.scope == VolumeScope::User as i32;
         let owner = request.user.filter(|_| is_by_user).map(UserId);
         let owner = owner.filter(|owner| *owner != self.caller.user.id);
-        // By default, clients send the local user as the owner. If the local user owns no volumes
-        // here, list all volumes that the requester can access.
+        // By default, clients send their OS user name as the owner. If that user owns no volumes in
+        // this cluster, list all volumes that the requester can access.
         let owner = match owner {
             Some(owner) if self.owns_volumes(&owner).await? => Some(owner),
             _ => None,
@@ -108,8 +108,7 @@ pub(super) fn quota(value: Option<u64>) -> Option<u64> {
     value.filter(|value| value.cast_signed() >= 0)
 }
 
-/// Returns the quota after a request that may change only one of its limits, or `None` if it
-/// changes neither.
+/// Applies a possibly partial quota update. Returns `None` if the request changes neither limit.
 pub(super) fn changed_quota(
     before: Quota,
     bytes: Option<u64>,
@@ -124,7 +123,7 @@ pub(super) fn changed_quota(
     (bytes.is_some() || objects.is_some()).then_some(after)
 }
 
-/// Returns a limit in the form that clients expect: −1 means that there is no limit.
+/// Encodes a quota limit for clients: −1 means unlimited.
 pub(super) fn shown_quota(limit: Option<u64>) -> i64 {
     limit.map_or(NO_QUOTA, |limit| i64::try_from(limit).unwrap_or(i64::MAX))
 }

@@ -38,7 +38,7 @@ pub struct DestinationState {
     pub waiting: u64,
     #[n(2)]
     pub dead: u64,
-    /// The destination is in the configuration.
+    /// Whether the destination is currently configured.
     #[n(3)]
     pub is_known: bool,
 }
@@ -47,7 +47,7 @@ pub struct DestinationState {
 pub struct DeadEvent {
     #[n(0)]
     pub destination: String,
-    /// The document that could not be delivered.
+    /// The undelivered event's payload.
     #[n(1)]
     pub event: String,
     #[n(2)]

@@ -13,7 +13,7 @@ pub struct CreateVolume {
     pub by: Requester,
     #[n(1)]
     pub name: VolumeName,
-    /// `None` means the account of the requester.
+    /// Defaults to the requester's account.
     #[n(2)]
     pub owner: Option<UserId>,
     #[n(3)]
@@ -53,12 +53,12 @@ pub struct GetVolume {
 pub struct ListVolumes {
     #[n(0)]
     pub by: Requester,
-    /// Returns only volumes of this owner.
+    /// Filters the listing by owner.
     #[n(1)]
     pub owner: Option<UserId>,
     #[n(2)]
     pub prefix: String,
-    /// Returns only names after this one.
+    /// Pagination cursor: the listing starts after this name.
     #[n(3)]
     pub after: Option<VolumeName>,
     #[n(4)]
@@ -119,7 +119,7 @@ pub struct ListVolumeBuckets {
     pub volume: VolumeName,
     #[n(2)]
     pub prefix: String,
-    /// Returns only names after this one.
+    /// Pagination cursor: the listing starts after this name.
     #[n(3)]
     pub after: Option<BucketName>,
     #[n(4)]
@@ -144,15 +144,14 @@ pub enum VolumeRejected {
     #[n(4)]
     #[error("no such account")]
     NoSuchUser,
-    /// The byte quotas of the buckets in a volume must not add up to more than the byte quota of
-    /// the volume.
+    /// The sum of the bucket byte quotas would exceed the volume's byte quota.
     #[n(5)]
-    #[error("the quotas of the buckets would exceed the quota of the volume")]
+    #[error("the combined bucket quotas would exceed the volume quota")]
     QuotaTooSmall,
     #[n(6)]
     #[error("no such bucket")]
     NoSuchBucket,
-    /// Deleting the volume would leave accounts without a volume for their buckets.
+    /// The volume cannot be deleted because accounts are still assigned to it.
     #[n(7)]
     #[error("the volume is still assigned to accounts")]
     HasAccounts,
@@ -161,7 +160,7 @@ pub enum VolumeRejected {
     #[error("the volume s3v cannot be deleted or given an owner")]
     Permanent,
     #[n(9)]
-    #[error("invalid volume name: it must not be a 12-digit number, like an account number")]
+    #[error("invalid volume name: it must not be a 12-digit number (reserved for account numbers)")]
     InvalidName,
 }
 

@@ -28,8 +28,8 @@ pub fn bucket_by_name(
     let bucket = bucket(tables, id)?.ok_or_else(|| {
         StorageFault(format!("the bucket name {name} refers to {id}, which does not exist"))
     })?;
-    // The entry that creates a bucket stores both rows, and a bucket is never renamed. If the rows
-    // differed, a client would get the objects of another bucket.
+    // The name index and the bucket row are written together, and buckets are never renamed. A
+    // mismatch would expose another bucket's objects.
     if bucket.name != *name || bucket.volume != *volume {
         return Err(rows::malformed(BUCKET_NAMES, &format!("{name} refers to {}", bucket.name)));
     }
@@ -47,12 +47,12 @@ pub fn bucket(tables: &dyn ReadTables, id: BucketId) -> Result<Option<BucketRow>
     let row: Option<BucketRow> = rows::get(tables, BUCKETS, &bucket_key(id))?;
     // Every command stores a bucket under the id in its row.
     if row.as_ref().is_some_and(|row| row.id != id) {
-        return Err(rows::malformed(BUCKETS, &format!("the row of {id} contains another id")));
+        return Err(rows::malformed(BUCKETS, &format!("the row of {id} has a mismatched id")));
     }
     Ok(row)
 }
 
-/// Returns a bucket's configuration document of one kind.
+/// Returns the bucket's configuration document of the given kind.
 pub fn bucket_config(
     tables: &dyn ReadTables,
     id: BucketId,
@@ -61,7 +61,7 @@ pub fn bucket_config(
     let row: Option<BucketConfigRow> = rows::get(tables, BUCKET_CONFIGS, &config_key(id, kind))?;
     match row {
         Some(row) if row.document.kind() != kind => {
-            Err(rows::malformed(BUCKET_CONFIGS, "a document is stored under another kind"))
+            Err(rows::malformed(BUCKET_CONFIGS, "a document is stored under the wrong kind"))
         }
         row => Ok(row),
     }
@@ -86,7 +86,7 @@ pub fn current(
     }
 }
 
-/// Returns the current version without its body. This is enough to check conditions.
+/// Returns only the current version's `KeyHead`, which is enough to check preconditions.
 pub fn current_head(
     tables: &dyn ReadTables,
     bucket: BucketId,
@@ -122,7 +122,8 @@ pub fn version(
         (Some(VersionRow::Object(row)), Some(_)) => Ok(row),
         (Some(VersionRow::Marker(marker)), _) => Err(Missing::DeleteMarker(marker.version)),
         (None, Some(_)) => Err(Missing::Version),
-        // If a key has no current object, its newest version cannot be an object either.
+        // A key without a current object must have either no versions or a delete marker as its
+        // newest version.
         (Some(VersionRow::Object(_)) | None, None) => Err(Missing::Key),
     })
 }
@@ -131,7 +132,7 @@ pub fn version(
 /// reading. If more versions have been written since the read began, the read fails.
 const MAX_ABOVE: usize = 1_000;
 
-/// Returns an object of a key by its id, even if newer versions exist. Clients that are still
+/// Looks up a key's version by object id, even if newer versions exist. Clients that are still
 /// reading a replaced object need this.
 pub fn object(
     tables: &dyn ReadTables,
@@ -157,8 +158,8 @@ pub fn completed(
     rows::get(tables, COMPLETED_UPLOADS, &upload_key(at))
 }
 
-/// Returns the row of a volume, or `None` if the volume does not exist. `s3v` always exists, but
-/// has no row.
+/// Returns a volume's row, or `None` if the volume does not exist. `s3v` always exists, but has no
+/// row.
 pub fn volume(
     tables: &dyn ReadTables,
     name: &VolumeName,
@@ -171,7 +172,7 @@ pub fn user(tables: &dyn ReadTables, id: &UserId) -> Result<Option<UserRow>, Sto
     // Every command stores an account under the id in its row. If the ids differed, a request would
     // get the permissions of another account.
     if row.as_ref().is_some_and(|row| row.id != *id) {
-        return Err(rows::malformed(USERS, &format!("the row of {id:?} contains another id")));
+        return Err(rows::malformed(USERS, &format!("the row of {id:?} has a mismatched id")));
     }
     Ok(row)
 }
@@ -214,8 +215,8 @@ pub fn recorded_time(tables: &dyn ReadTables) -> Result<Option<RecordedTime>, St
 pub struct PlacedPiece {
     pub object_offset: u64,
     pub piece: Piece,
-    /// End of the object's bytes in the block. A reader's token must cover the block up to this
-    /// offset.
+    /// Offset within the block at which this object's data ends. A reader's token must cover the
+    /// block up to this offset.
     pub readable: u64,
 }
 

@@ -6,7 +6,7 @@ use types::sealed::stored_length;
 use crate::namespace::Span;
 use crate::rows::{KeyBody, KeyRow};
 
-/// Streams of an encrypted object. They are stored consecutively.
+/// An encrypted object's streams, stored back to back.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sealed {
     streams: Vec<SealedStream>,
@@ -62,7 +62,7 @@ impl Sealed {
     }
 }
 
-/// Returns the stored size of an object with `size` bytes.
+/// Returns the stored size of an object whose plaintext is `size` bytes long.
 pub fn stored_size(body: &KeyBody, size: u64) -> u64 {
     match (&body.encryption, body.parts.as_slice()) {
         (None, _) => size,
@@ -121,7 +121,7 @@ mod tests {
     }
 
     proptest! {
-        /// Compares the result with a search through all segments.
+        /// Checks the result against a linear search over all segments.
         #[test]
         fn the_stored_span_matches_a_search_through_all_segments(
             lengths in proptest::collection::vec(0..3 * SEGMENT, 1..5),

@@ -19,7 +19,7 @@ use std::fmt;
 use super::principal::{Caller, PrincipalMatch};
 use super::{Policy, PolicyOutcome, Request};
 
-/// The role that a policy plays in a decision.
+/// Policy category within the evaluation logic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Layer {
     Resource,
@@ -49,7 +49,7 @@ pub struct Source<'p> {
     pub policy: &'p Policy,
 }
 
-/// Identity-based permissions of the caller.
+/// The caller's identity-based permissions.
 #[derive(Debug, Clone, Copy)]
 pub enum Grants<'p> {
     /// No permissions: an anonymous caller or a service.
@@ -84,7 +84,7 @@ pub struct Policies<'p> {
     pub granted_by_acl: Option<PrincipalMatch>,
 }
 
-/// Position of the deciding statement.
+/// Location of the policy statement that allowed or denied the request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StatementPosition<'p> {
     pub layer: Layer,
@@ -105,18 +105,19 @@ impl fmt::Display for StatementPosition<'_> {
     }
 }
 
-/// Reason why a request was allowed or denied.
+/// Reason a request was allowed or denied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reason<'p> {
     Denied(StatementPosition<'p>),
     Allowed(StatementPosition<'p>),
-    /// An ACL of the resource allows the request.
+    /// An ACL on the resource allows the request.
     Granted,
     /// The resource belongs to the caller's account, and the caller is its root user.
     Owner,
-    /// The policies of this layer must allow the request, but do not.
+    /// Implicit deny: the request needs an `Allow` from this layer, and none of its policies
+    /// provides one.
     NotAllowed(Layer),
-    /// Evaluating the policies for this request takes too long.
+    /// Policy evaluation exceeded the request's work budget.
     TooExpensive,
 }
 
@@ -270,8 +271,8 @@ pub fn decide<'p>(request: &Request<'_>, policies: &Policies<'p>) -> Decision<'p
         }
     };
     match (by_resource, own) {
-        // Anonymous callers and services have no policies of their own, so the resource's
-        // permission is sufficient.
+        // Anonymous callers and services have no policies of their own, so a resource-based grant
+        // is sufficient.
         (Some((reason, _)), _) if request.caller.account().is_none() => Decision::yes(reason),
         (Some((reason, matched)), _)
             if is_own_account && suffices(request.caller, matched, narrow) =>
@@ -286,8 +287,7 @@ pub fn decide<'p>(request: &Request<'_>, policies: &Policies<'p>) -> Decision<'p
     }
 }
 
-/// Returns whether the permission that the resource grants is sufficient for a caller from the same
-/// account.
+/// Returns whether a resource-based grant alone is sufficient for a same-account caller.
 fn suffices(caller: &Caller, matched: PrincipalMatch, narrow: Option<Layer>) -> bool {
     match matched {
         PrincipalMatch::Exact => true,

@@ -1,8 +1,8 @@
 //! Policy strings with wildcards (`*` and `?`) and variables (`${…}`). Some elements do not allow
 //! wildcards, and the older policy version does not support variables.
 //!
-//! The value of a variable is inserted literally: a `*` in a user name is not a wildcard. A string
-//! that contains a variable without a value or a default matches nothing.
+//! Variables are substituted literally: a `*` in a user name is not a wildcard. A string that
+//! contains a variable without a value or a default matches nothing.
 //!
 //! Specification:
 //! - <https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_variables.html>
@@ -14,7 +14,7 @@ use super::context::{Context, KeyLookup};
 use super::glob::{Glob, Token, tokens};
 use super::key::{Key, KeyName};
 
-/// Special characters that a string may contain.
+/// Parser options that select which special characters are recognized.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Reading {
     pub(super) has_variables: bool,
@@ -55,7 +55,7 @@ impl Piece {
             KeyLookup::One(Cow::Owned(context_value)) => {
                 Some(Cow::Owned(context_value.text().into_owned()))
             }
-            // If the key has several values, it is unclear which one to insert.
+            // A multivalued key has no single value to substitute.
             KeyLookup::Absent | KeyLookup::Many(_) => None,
         };
         value
@@ -75,7 +75,7 @@ impl Piece {
 
 /// Minimum cost of comparing a string with a pattern, even if the first character differs.
 const PATTERN: usize = 16;
-/// Cost of inserting the value of a variable, excluding the length of the value.
+/// Fixed cost of substituting a variable, on top of the value's length.
 const VARIABLE: usize = 64;
 /// Cost of each piece of a pattern with variables. Such a pattern is rebuilt for each comparison.
 const PIECE: usize = 50;
@@ -134,8 +134,8 @@ impl Template {
         parse(text, Reading { has_variables, has_wildcards: false }).map(Self)
     }
 
-    /// Inserts the values of the variables. Returns `None` if one of them has no value, or if the
-    /// request's budget is exhausted.
+    /// Substitutes the variables. Returns `None` if any is undefined or the request's budget is
+    /// exhausted.
     pub(super) fn resolve<'c>(&'c self, context: &'c Context<'_>) -> Option<Cow<'c, str>> {
         if let [Piece::Text(text)] = self.0.as_slice() {
             return Some(Cow::Borrowed(text));
@@ -164,8 +164,7 @@ impl Template {
     }
 }
 
-/// A string with wildcards. If it has no variables, it is prepared for matching when the policy is
-/// parsed.
+/// A wildcard pattern, compiled at parse time unless it contains policy variables.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Pattern {
     Fixed(Glob),
@@ -242,8 +241,8 @@ impl Pattern {
         let resolved;
         let glob = match self {
             Self::Fixed(glob) => glob,
-            // The pattern depends on the tags of an object. The objects with this prefix can have
-            // any tags, so assume that the pattern matches some of them, but not all.
+            // The pattern depends on object tags. Objects under this prefix can have any tags, so
+            // assume that it matches some of them but not all.
             Self::Open(pieces) if pieces.iter().any(Piece::is_existing_tag) => {
                 return if extent == Extent::Any { Verdict::Matches } else { Verdict::Differs };
             }
@@ -273,7 +272,8 @@ impl Pattern {
         }
     }
 
-    /// Returns whether the pattern has the form `AROA…:*`, which matches all sessions of one role.
+    /// Returns whether the pattern has the form `AROA…:*`, which matches any session of a given
+    /// role.
     pub(super) fn is_sessions_of_one_role(&self) -> bool {
         match self {
             Self::Fixed(glob) => {

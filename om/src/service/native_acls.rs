@@ -1,5 +1,5 @@
-//! Reads and sets Ozone's native ACLs of a volume, a bucket, a prefix (a name that ends in a slash)
-//! or a key.
+//! Gets and sets Ozone native ACLs on volumes, buckets, prefixes (names ending in a slash) and
+//! keys.
 //!
 //! Users who may set the bucket's policy may also set these ACLs, because an ACL cannot grant more
 //! than the policy could. Users who have WRITE_ACL on a resource may also set its ACL. If an object
@@ -70,11 +70,11 @@ enum AclRequest {
     Set,
 }
 
-/// An ACL that the requester may read or set, in its current state.
+/// Current state of an ACL that the requester is authorized to read or set.
 struct AuthorizedAcl {
     on: NativeTarget,
     acl: NativeAcl,
-    /// Account in which the names of grantees are looked up first.
+    /// Account searched first when resolving grantee names.
     account: UserRow,
     takes_public: bool,
 }
@@ -271,7 +271,7 @@ fn entries(
         let entry = NativeEntry { grantee, rights: parsed.rights, scope: parsed.scope };
         if entry.scope == NativeScope::Default && matches!(found.on, NativeTarget::Key { .. }) {
             return Err(invalid(format!(
-                "Acl: {text:?}: a key has no children that could inherit it"
+                "Acl: {text:?}: inheritable entries are not allowed on keys"
             )));
         }
         if asked != AclRequest::Remove && entry.is_public() && !found.takes_public {

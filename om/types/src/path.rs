@@ -11,9 +11,9 @@ pub enum PathConflict {
     #[n(0)]
     #[error("the key names a directory, which cannot have content")]
     IsDirectory,
-    /// One of the parent directories in the key is a file.
+    /// An ancestor in the key's path is a file.
     #[n(1)]
-    #[error("a parent directory in the key is a file")]
+    #[error("a parent component of the key is a file, not a directory")]
     BelowFile,
     /// The key ends in a slash, but there is a file with this name.
     #[n(2)]
@@ -27,12 +27,13 @@ pub enum PathConflict {
     #[n(4)]
     #[error("a directory cannot be moved into itself")]
     IntoItself,
-    /// The parent of the destination directory does not exist.
+    /// The destination's parent is missing in a directory rename, or the parent required by a
+    /// commit has been deleted or renamed.
     #[n(5)]
-    #[error("the parent directory of the new name does not exist")]
+    #[error("the destination's parent directory does not exist")]
     ParentMissing,
-    /// The key of an object in the renamed directory could become longer than allowed.
+    /// The rename could push a key inside the directory over the length limit.
     #[n(6)]
-    #[error("the new name makes keys in the directory too long")]
+    #[error("the rename would push keys in the directory over the length limit")]
     TooLong,
 }

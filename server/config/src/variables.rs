@@ -10,25 +10,24 @@ use tracing::{info, warn};
 
 use super::{Config, LoadError, Root};
 
-/// Variable with the names of buckets that must exist after startup, in addition to those in the
-/// file.
+/// Environment variable that lists additional buckets to create at startup.
 pub(super) const BUCKETS: &str = "TRIOXIDE_BUCKETS";
 
-/// MinIO's variables for the administrator's key pair, and their former names.
+/// MinIO's root credential variables, under both their current and legacy names.
 pub(super) const MINIO_KEYS: [&str; 2] = ["MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD"];
 pub(super) const OLD_MINIO_KEYS: [&str; 2] = ["MINIO_ACCESS_KEY", "MINIO_SECRET_KEY"];
 
 /// Message about environment variables. It is logged later, because the configuration is loaded
-/// before the log starts.
+/// before logging is initialized.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Notice {
-    /// No setting has this name. `similar` is the setting with the most similar name.
+    /// No setting has this name. `similar` is the closest match.
     UnknownVariable { name: String, similar: Option<String> },
     /// The administrator's key pair comes from these MinIO variables.
     MinioKeys([&'static str; 2]),
     /// These MinIO variables have no effect, because the configuration has its own key pair.
     UnusedMinioKeys([&'static str; 2]),
-    /// The server was started with MinIO's arguments. Some of its settings have no equivalent.
+    /// The server was started with MinIO's arguments. Some MinIO settings have no equivalent.
     MinioArguments { address: SocketAddr, ignored: Vec<String> },
 }
 
@@ -44,11 +43,11 @@ impl fmt::Display for Notice {
             }
             Self::UnusedMinioKeys([user, password]) => write!(
                 f,
-                "ignoring {user} and {password}: the configuration has a key pair for the \
-                 administrator"
+                "ignoring {user} and {password}: the administrator's key pair is already \
+                 configured"
             ),
             Self::MinioArguments { address, ignored } => {
-                write!(f, "started with MinIO's arguments: S3 at {address}")?;
+                write!(f, "started with MinIO-style arguments; serving S3 on {address}")?;
                 if ignored.is_empty() {
                     Ok(())
                 } else {
@@ -97,7 +96,7 @@ pub(super) fn is_from_kubernetes(name: &str, value: &str) -> bool {
     has_port || is_service || (name.ends_with("_PORT") && value.contains("://"))
 }
 
-/// Uses MinIO's variables for the administrator's key pair, unless the configuration has one.
+/// Uses MinIO's variables for the administrator's key pair, unless one is already configured.
 pub(super) fn use_minio_keys(
     config: &mut Config,
     names: [&'static str; 2],

@@ -1,4 +1,4 @@
-//! Converts replies of the roles to JSON, for `trioxide admin` and for scripts. Field names are
+//! Converts the roles' responses to JSON, for `trioxide admin` and for scripts. Field names are
 //! stable.
 
 use gateway_core::dates::format_iso8601;
@@ -31,7 +31,7 @@ pub(super) fn raft(status: &RaftStatus) -> Value {
     group
 }
 
-/// Status of one member, as the member itself reports it.
+/// A member's self-reported status.
 pub(super) fn member(status: &RaftStatus) -> Value {
     json!({
         "me": status.me.0,
@@ -55,7 +55,7 @@ fn raft_role(role: RaftRole) -> &'static str {
     }
 }
 
-/// Converts a KMS key to JSON. The name of the key is in `id`, a field that all listings have.
+/// Converts a KMS key to JSON. The key name goes in `id`, for consistency with other listings.
 pub(super) fn kms_key(key: &KmsKeyInfo) -> Value {
     json!({
         "id": key.key.0,
@@ -243,7 +243,8 @@ pub(super) fn limits(quota: &Quota) -> Value {
     json!({"bytes": quota.bytes, "objects": quota.objects})
 }
 
-/// `usage` is `None` until buckets from an older release have been counted.
+/// Formats usage counters. `usage` is `None` until it has been backfilled for buckets created by an
+/// older release.
 fn used(usage: Option<&Usage>) -> Value {
     usage.map_or(Value::Null, |usage| json!({"bytes": usage.bytes, "objects": usage.objects}))
 }
@@ -255,7 +256,7 @@ pub(super) fn volume(info: &VolumeInfo) -> Value {
     })
 }
 
-/// `of` names the volume or bucket.
+/// Converts a quota and its usage to JSON. `of` is the volume or bucket name.
 pub(super) fn quota(of: &str, quota: &Quota, usage: Option<&Usage>) -> Value {
     json!({"id": of, "quota": limits(quota), "usage": used(usage)})
 }

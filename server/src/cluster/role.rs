@@ -43,7 +43,7 @@ struct Start {
     token: JoinToken,
     memory: MemoryPlan,
     ready: Arc<Readiness>,
-    /// Clock that follows the cluster; `parts.clock` is the same clock.
+    /// The cluster clock, also available as `parts.clock`.
     clock: Arc<ClusterClock>,
     /// Live processes of the cluster.
     services: Arc<KnownServices>,
@@ -110,7 +110,7 @@ impl Start {
         Pool::new(tls, PoolOptions::default(), &self.stages.roles)
     }
 
-    /// Opens the log of this process. After that, a fault in the log or in one of its groups ends
+    /// Opens the write-ahead log. From then on, a fault in the log or any of its groups terminates
     /// the process.
     async fn open_log(
         &self,
@@ -226,8 +226,8 @@ pub(crate) async fn scm(config: Config, parts: Parts) -> Result<(), Failed> {
         entered.authority.as_deref(),
         Arc::clone(&clock),
     )?);
-    // This SCM is also in the list of SCMs that can renew its certificate, because a cluster may
-    // have only one SCM.
+    // Include this SCM among its own renewal servers, because it may be the only SCM in the
+    // cluster.
     let tls = start.with_renewal(entered.identity, folder, roster.all.clone())?;
     let pool = start.pool(tls.clone());
     let connect: Arc<dyn Connect> = Arc::new(pool.expecting(PeerRole::Scm));
@@ -351,8 +351,7 @@ pub(crate) async fn om(config: Config, parts: Parts) -> Result<(), Failed> {
 }
 
 /// Creates the configured users and buckets when this process becomes leader for the first time.
-/// Later elections do not repeat this, so that they do not restore what was deleted in the
-/// meantime.
+/// Later elections do not repeat this, to avoid recreating anything that has since been deleted.
 async fn bootstrap_whenever_leading(
     om: Arc<om::OmService>,
     group: raft_node::Group,
@@ -440,8 +439,8 @@ pub(crate) async fn gateway(config: Config, parts: Parts) -> Result<(), Failed> 
     start.describe(ServiceKind::Gateway, ("s3", s3_at), &more)?;
     start.meet(PeerRole::Om, start.oms()?.endpoints(), &pool);
     start.meet(PeerRole::Scm, start.scms()?.endpoints(), &pool);
-    // Administration uses its own certificate. The gateway's certificate gives access only to the
-    // namespace and to blocks.
+    // Admin calls use a separate certificate, because the gateway's certificate grants access only
+    // to the namespace and blocks.
     let admin_pool = start.pool(start.enter(PeerRole::Admin, "pki-admin").await?);
     let (admin_om, admin_scm) = (start.om_client(&admin_pool)?, start.scm_client(&admin_pool)?);
 

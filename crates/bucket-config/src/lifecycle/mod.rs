@@ -20,8 +20,8 @@ use crate::tagging::Tag;
 pub struct LifecycleConfiguration {
     #[n(0)]
     pub rules: Vec<LifecycleRule>,
-    /// Minimum size of objects that rules move to another storage class. In the S3 API, this
-    /// setting is a header, not part of the document. `None` means the default, `AllClasses128K`.
+    /// Minimum object size for storage class transitions. In the S3 API, this setting is a header,
+    /// not part of the document. `None` means the default, `AllClasses128K`.
     #[n(1)]
     pub transition_minimum: Option<TransitionMinimum>,
 }
@@ -54,7 +54,7 @@ impl TransitionMinimum {
 
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct LifecycleRule {
-    /// Unique among the rules. Generated if the owner did not choose one.
+    /// Rule id, unique within the configuration. Generated if omitted.
     #[n(0)]
     pub id: String,
     #[n(1)]
@@ -74,8 +74,8 @@ pub struct LifecycleRule {
     pub abort_uploads_after: Option<u32>,
 }
 
-/// Objects to which a rule applies. S3 has two forms for this, and Trioxide stores the one that the
-/// client sent.
+/// Selects the objects that a rule applies to. S3 accepts two syntaxes, and Trioxide preserves
+/// whichever the client used.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub enum RuleScope {
     /// S3's older form: a prefix directly in the rule.
@@ -200,7 +200,7 @@ impl RuleScope {
 /// The part of a bucket that a lifecycle scan reads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ScanScope {
-    /// Current versions of objects.
+    /// Current object versions.
     Current,
     /// Noncurrent versions, and delete markers.
     Noncurrent,
@@ -253,7 +253,7 @@ impl LifecycleConfiguration {
         }
     }
 
-    /// Returns the storage classes to which the rules move objects.
+    /// Returns the target storage classes of all transitions.
     pub fn storage_classes(&self) -> impl Iterator<Item = &str> {
         self.rules.iter().flat_map(|rule| {
             let transitions =

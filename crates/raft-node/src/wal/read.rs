@@ -89,7 +89,8 @@ pub(super) struct EntryToMove {
     location: FrameLocation,
 }
 
-/// Returns live entries of one segment with about this many bytes in total, but at least one entry.
+/// Returns roughly `bytes` bytes of live entries from a segment, and at least one entry if any
+/// exist.
 pub(super) fn leaving(index: &Index, segment: u64, bytes: u64) -> Vec<EntryToMove> {
     let (mut left, mut entries) = (bytes, Vec::new());
     for (group, log) in &index.groups {

@@ -40,7 +40,7 @@ fn spare_path(dir: &Path, sequence: u64) -> PathBuf {
     dir.join(format!("spare-{sequence:016x}.seg"))
 }
 
-/// Kind of a file in the log's directory, according to its name.
+/// Type of a file in the log directory, inferred from its name.
 pub(super) enum Name {
     Segment(u64),
     /// Unfinished segment that a crash left behind.
@@ -69,7 +69,7 @@ impl Segment {
     /// segment is deleted. A crash can then leave a spare file, which the next start deletes, but
     /// never a gap or a segment with a wrong header.
     pub(super) fn give_up_name(mut self, dir: &Path, sequence: u64) -> io::Result<Self> {
-        // Only segments before the current one are reused, and the new one comes after it.
+        // A recycled segment always precedes the current segment, and its new number follows it.
         assert!(
             self.sequence < sequence,
             "segment {} cannot be reused as segment {sequence}",
@@ -116,8 +116,7 @@ impl Segment {
         Ok(Self { sequence, size, path, file, codec: Codec::new(salt) })
     }
 
-    /// Opens a segment of an earlier run. Returns `None` if its header is damaged or the file is
-    /// too short.
+    /// Opens an existing segment. Returns `None` if its header is damaged or the file is too short.
     pub(super) fn open(path: PathBuf, sequence: u64) -> io::Result<Option<Self>> {
         let file = OpenOptions::new().read(true).write(true).open(&path)?;
         let mut bytes = [0; HEADER_BYTES];

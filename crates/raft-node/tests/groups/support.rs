@@ -125,8 +125,8 @@ impl Member {
         shutdown.start();
         assert!(shutdown.drained(Duration::from_secs(20)).await, "everything ends");
         drop((host, group));
-        // Wait until nothing refers to the state machine, because its files cannot be opened again
-        // before that. A message to another member may still be in progress.
+        // Wait for all references to the state machine to be dropped, because its files cannot be
+        // reopened until then. A message to another member may still be in flight.
         let deadline = soon();
         while Arc::strong_count(&machine) > 1 {
             assert!(Instant::now() < deadline, "the state machine is still in use");
@@ -176,7 +176,7 @@ pub(crate) fn request(id: u128) -> Option<RequestId> {
     Some(RequestId::from_u128(id))
 }
 
-/// Changes a member's settings before it starts, and returns the transport that it uses.
+/// Hook that adjusts a member's settings before startup and returns its transport.
 pub(crate) type Setup = fn(&mut HostConfig, Arc<dyn RaftTransport>) -> Arc<dyn RaftTransport>;
 
 /// Several members on one network, each with its own directory.
@@ -204,7 +204,7 @@ impl Cluster {
         cluster
     }
 
-    /// Starts a member, for the first time or again.
+    /// Starts or restarts a member.
     pub(crate) async fn restart(&mut self, id: u64) {
         let mut config = quick(&self.folder(id));
         let transport =

@@ -1,5 +1,4 @@
-//! HTTP request and response heads, shared by the client in this package and the datanode's
-//! listener.
+//! HTTP request and response encoding, shared by this package's client and the datanode's listener.
 
 use std::time::Duration;
 
@@ -23,12 +22,12 @@ pub const CONTENT: HeaderName = HeaderName::from_static("trioxide-content");
 pub const CHECKSUMS: HeaderName = HeaderName::from_static("trioxide-checksums");
 pub const OUTCOME: HeaderName = HeaderName::from_static("trioxide-outcome");
 
-/// Error for a request that does not follow the protocol.
+/// Error for a malformed request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("malformed request: {0}")]
 pub struct BadRequest(pub &'static str);
 
-/// Content of a request's head. The rest of the request is its body.
+/// Parsed request line and headers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Head {
     pub call: Call,
@@ -43,7 +42,7 @@ pub enum Call {
         block: BlockId,
         pipeline: PipelineId,
     },
-    /// The body is the content. The checksums are in the head.
+    /// The body holds the block data, and a header holds the checksums.
     PutInline {
         block: BlockId,
         pipeline: PipelineId,
@@ -74,7 +73,7 @@ const INLINE: &str = "inline";
 const STREAMED: &str = "streamed";
 
 impl Head {
-    /// Returns a request with this head for `endpoint`.
+    /// Builds the corresponding HTTP request, addressed to `endpoint`.
     pub fn to_request<B>(&self, endpoint: &Endpoint, body: B) -> Result<Request<B>, http::Error> {
         let block_path =
             |block: &BlockId| format!("/v1/blocks/{}/{}", block.container.0, block.local);
@@ -123,8 +122,7 @@ impl Head {
         request.body(body)
     }
 
-    /// Parses the head of a received request. Everything in it is validated here, so that no later
-    /// code has to parse it again.
+    /// Parses and fully validates the request line and headers.
     pub fn parse(parts: &request::Parts) -> Result<Self, BadRequest> {
         let headers = &parts.headers;
         let path = parts.uri.path().strip_prefix("/v1/").ok_or(BadRequest("path"))?;
@@ -313,7 +311,8 @@ impl From<WireNotApplied> for NotApplied {
     }
 }
 
-/// HTTP status of a rejection. Only people and proxies look at it; the client reads the body.
+/// HTTP status of a rejection. The status is only for humans and proxies; the client decodes the
+/// body.
 pub trait RejectionStatus {
     fn status(&self) -> StatusCode;
 }
@@ -392,7 +391,7 @@ pub fn answer_to_failure<R: for<'b> Decode<'b, ()>>(
     outcome: Option<Outcome>,
     body: &[u8],
 ) -> CallError<R> {
-    let garbled = || CallError::Unknown("the response does not come from a datanode".to_owned());
+    let garbled = || CallError::Unknown("the response did not come from a datanode".to_owned());
     match outcome {
         Some(Outcome::Rejected) => {
             minicbor::decode(body).map_or_else(|_| garbled(), CallError::Rejected)

@@ -1,8 +1,8 @@
 //! AWS Signature Version 2: an HMAC-SHA1 over a string that covers only part of the request
 //! (<https://docs.aws.amazon.com/AmazonS3/latest/API/RESTAuthentication.html>).
 //!
-//! boto3 and aws-cli use it by default for presigned URLs and forms, so it is accepted there by
-//! default. In the `Authorization` header, it must be enabled in the configuration.
+//! Version 2 is accepted by default in presigned URLs and forms, because boto3 and aws-cli generate
+//! them that way. Accepting it in the `Authorization` header must be enabled in the configuration.
 //!
 //! Version 2 uses the secret itself as the signing key, and the secret never leaves the OM. This
 //! module therefore returns all strings that a legitimate client may have signed, and the OM checks
@@ -39,7 +39,7 @@ const ALSO_SIGNED: &[&str] = &[
     "storageClass",
     "versionId",
 ];
-/// The only one of [`SUB_RESOURCES`] that clients do not sign.
+/// The only entry in [`SUB_RESOURCES`] that clients do not sign.
 const UNSIGNED: &str = "list-type";
 
 /// A Version 2 signature and its credentials, not yet verified.
@@ -53,7 +53,8 @@ pub struct SignedV2 {
     pub session_token: Option<String>,
 }
 
-/// Location and time of the signature. `text` is the time as the client sent it.
+/// Signature source (header or query string) and its timestamp. `text` is the timestamp as the
+/// client sent it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SourceV2 {
     Header {
@@ -107,7 +108,7 @@ pub(super) fn parse_header(head: &RequestHead, components: &str) -> Result<Signe
     })
 }
 
-/// Returns whether the query has a parameter that occurs only in URLs presigned with Version 2.
+/// Returns whether the query contains a parameter unique to Version 2 presigned URLs.
 pub(crate) fn is_presigned(head: &RequestHead) -> bool {
     ["AWSAccessKeyId", "Signature"].iter().any(|name| head.query().has(name))
 }
@@ -161,7 +162,7 @@ fn denied(why: String) -> S3Error {
 }
 
 impl SignedV2 {
-    /// Checks the time, which does not need a secret.
+    /// Validates the request time. This does not require the secret key.
     pub fn check(&self, now: Timestamp) -> Result<(), S3Error> {
         match &self.source {
             SourceV2::Header { at, text } => {
@@ -244,8 +245,8 @@ impl SignedV2 {
         }
     }
 
-    /// Returns the error for a wrong signature. It contains the string that the server would have
-    /// signed, so that client developers can find the difference.
+    /// Returns the error for a signature mismatch. It contains the string that the server would
+    /// have signed, so that client developers can find the difference.
     pub fn mismatch(&self, head: &RequestHead) -> S3Error {
         let text = self
             .strings_to_sign(head)
@@ -283,8 +284,8 @@ fn header_bytes(head: &RequestHead, name: &str, text: HeaderText) -> Vec<u8> {
     values.collect::<Vec<_>>().join(&b","[..])
 }
 
-/// Returns the `x-amz-…` values of headers and query, sorted by name. Values in the query become
-/// headers once the signature has been verified.
+/// Returns the `x-amz-…` values from the headers and the query string, sorted by name. Values in
+/// the query become headers once the signature has been verified.
 fn amz_values(head: &RequestHead, text: HeaderText) -> Result<BTreeMap<String, Vec<u8>>, S3Error> {
     const PREFIX: &str = "x-amz-";
     let mut values = BTreeMap::new();

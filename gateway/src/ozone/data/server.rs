@@ -1,4 +1,4 @@
-//! gRPC server of the data port. A client opens a new stream for each request, sends one message,
+//! The data port's gRPC server. A client opens a new stream for each request, sends one message,
 //! and reads one response.
 
 use std::convert::Infallible;
@@ -46,7 +46,7 @@ const WINDOW: u32 = 1 << 20;
 /// Time limit for a request. It is longer than the clients' own limit of 30 seconds.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Interval between pings on an idle connection, and the time limit for the response to a ping.
+/// Keepalive ping interval for idle connections, also used as the ping timeout.
 const PING_EVERY: Duration = Duration::from_secs(60);
 const PING_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -128,7 +128,7 @@ async fn serve_stream(
 struct BlockService {
     front: Arc<FrontEnd>,
     remote: SocketAddr,
-    /// Notified when the connection must end.
+    /// Notified when the connection must be closed.
     stalled: Arc<Notify>,
 }
 
@@ -169,7 +169,7 @@ where
                         response.map(|body| tonic::body::Body::new(PacedResponse::new(body, watch)))
                     }
                     () = pace.ended() => {
-                        Status::new(Code::ResourceExhausted, "the request was too slow").into_http()
+                        Status::new(Code::ResourceExhausted, "transfer rate too low").into_http()
                     }
                 }
             });
@@ -221,8 +221,9 @@ impl StreamingService<Bytes> for SendMethod {
         async move {
             let mut requests = request.into_inner();
             let request = requests.message().await?;
-            let request = request
-                .ok_or_else(|| Status::new(Code::InvalidArgument, "the message is missing"))?;
+            let request = request.ok_or_else(|| {
+                Status::new(Code::InvalidArgument, "the gRPC request contains no message")
+            })?;
             let response = front.serve_block(remote, request).await;
             let response =
                 response.map_err(|error| Status::new(Code::InvalidArgument, error.to_string()))?;
@@ -233,8 +234,8 @@ impl StreamingService<Bytes> for SendMethod {
     }
 }
 
-/// Request body that measures how fast the client sends it, so that slow clients can be
-/// disconnected while others wait for memory.
+/// Request body wrapper that measures the client's upload rate, so that slow clients can be
+/// disconnected while other requests wait for memory.
 struct PacedBody<B> {
     body: B,
     pace: Arc<Pace>,

@@ -1,4 +1,4 @@
-//! Handles requests in the protocol of Ozone's datanodes.
+//! Handles Ozone datanode protocol requests.
 
 use std::borrow::Cow;
 use std::net::SocketAddr;
@@ -38,7 +38,10 @@ impl Failure {
 
     /// Returns a failure that makes the client ask the OM for a new token.
     pub(super) fn token() -> Self {
-        Self::new(ResultCode::BlockTokenVerificationFailed, "the block token is not valid here")
+        Self::new(
+            ResultCode::BlockTokenVerificationFailed,
+            "the block token is not valid on this gateway",
+        )
     }
 }
 
@@ -51,7 +54,7 @@ impl From<Refusal> for Failure {
 impl From<WriteError> for Failure {
     fn from(error: WriteError) -> Self {
         let result = match error {
-            // This result makes the client request another block and send the bytes again.
+            // This result makes the client request another block and resend the data.
             WriteError::Failed(_) => ResultCode::ContainerNotOpen,
             WriteError::NotOpen | WriteError::Order | WriteError::Lost => ResultCode::IoException,
         };
@@ -72,7 +75,7 @@ impl FrontEnd {
         let grant = self.tokens.open(&token.unwrap_or_default(), self.shared.clock.now());
         let outcome = match grant {
             Some(_) if request.len() - data > MAX_METADATA => {
-                Err(Failure::new(ResultCode::MalformedRequest, "the request is too long"))
+                Err(Failure::new(ResultCode::MalformedRequest, "the request is too large"))
             }
             Some(grant) => self.carry_out(remote, &grant, Request::decode(request)?).await,
             None => Err(Failure::token()),
@@ -142,7 +145,7 @@ impl FrontEnd {
         let chunk = chunk.ok_or_else(|| malformed("the chunk is missing"))?;
         let data: Bytes = data.unwrap_or_default();
         if data.len() as u64 != chunk.length {
-            return Err(malformed("the length of the chunk differs from the declared length"));
+            return Err(malformed("the chunk does not match its declared length"));
         }
         chunks::verify(&data, &chunk.checksums)
             .map_err(|error| Failure::new(ResultCode::ChecksumMismatch, error.to_string()))?;
@@ -170,7 +173,7 @@ impl FrontEnd {
         Ok(CommittedLength { block, length })
     }
 
-    /// Returns the file that a block belongs to, and the block's number in that file.
+    /// Returns the file that a block belongs to, and the block's index in that file.
     fn written_file(
         &self,
         grant: &Grant,

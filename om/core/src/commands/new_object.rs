@@ -1,4 +1,4 @@
-//! Creates an object. Several commands share this step.
+//! Object creation logic shared by several commands.
 
 use tables::{StorageFault, WriteTables};
 use types::{ETag, ObjectId, ObjectKey, Timestamp, VersionId};
@@ -11,7 +11,7 @@ use crate::rows::{
 };
 use crate::sizes;
 
-/// An object that becomes the current version of a key.
+/// An object about to be committed as a key's current version.
 pub(super) struct NewObject {
     pub(super) object: ObjectId,
     pub(super) sequence: Sequence,

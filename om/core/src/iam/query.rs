@@ -1,4 +1,4 @@
-//! Parameters of a call in AWS's query protocol: names are flat, and lists have the form
+//! Request parameters in AWS's query protocol: names are flat, and lists have the form
 //! `Name.member.N`.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,13 +29,13 @@ impl<'a> Query<'a> {
         }
     }
 
-    /// Checks that the members of all lists are numbered from 1 without gaps, and that none is
-    /// empty. Otherwise, part of a list could be silently ignored. Also rejects overlong names.
+    /// Checks that every list parameter is numbered from 1 without gaps and has no empty members.
+    /// Otherwise, part of a list could be silently ignored. Also rejects overlong parameter names.
     pub fn check_lists(&self) -> Result<(), IamError> {
         let mut lists: BTreeMap<&str, BTreeSet<usize>> = BTreeMap::new();
         for (name, value) in self.0 {
             if name.len() > MAX_NAME {
-                let rule = format!("the name of a parameter must not exceed {MAX_NAME} bytes");
+                let rule = format!("parameter names must not exceed {MAX_NAME} bytes");
                 return Err(IamError::new(IamErrorCode::ValidationError, rule));
             }
             for (at, _) in name.match_indices(MEMBER) {
@@ -56,7 +56,7 @@ impl<'a> Query<'a> {
         gap.map_or(Ok(()), |(list, _)| Err(not_a_list(list)))
     }
 
-    /// Returns the numbers of a list's members.
+    /// Returns the indices of a list's members (the `N` in `<list>.member.N`).
     pub fn members(&self, list: &str) -> impl Iterator<Item = usize> {
         let number = |name: &str| {
             name.strip_prefix(list)?.strip_prefix(MEMBER)?.split('.').next()?.parse::<usize>().ok()
@@ -81,7 +81,7 @@ impl<'a> Query<'a> {
         self.text(name).is_some_and(|text| text.eq_ignore_ascii_case("true"))
     }
 
-    /// Returns `Name.member.1`, `Name.member.2` and so on, up to the first missing number.
+    /// Returns the values of `Name.member.1`, `Name.member.2` and so on, stopping at the first gap.
     pub fn list(&self, name: &str) -> Vec<&'a str> {
         (1..).map_while(|number| self.text(&format!("{name}.member.{number}"))).collect()
     }
@@ -95,7 +95,7 @@ impl<'a> Query<'a> {
                 self.text(&format!("Tags.member.{number}.Value")).unwrap_or_default().to_owned(),
             ))
         };
-        // One tag too many is enough to reject the list.
+        // Read just one tag past the limit, which is enough to reject the list.
         let numbers = self.members("Tags").take(MAX_TAGS + 1);
         let tags: Vec<_> = numbers.map(pair).collect::<Result<_, IamError>>()?;
         super::names::check_tags(&tags, MAX_TAGS)?;
@@ -104,8 +104,8 @@ impl<'a> Query<'a> {
 }
 
 const MEMBER: &str = ".member.";
-/// Maximum length of a parameter's name, twice that of the longest real one. The time for checking
-/// nested lists grows with the square of the length.
+/// Maximum parameter name length, twice the longest real name. Validating nested lists takes time
+/// quadratic in this length.
 const MAX_NAME: usize = 128;
 const MAX_TAGS: usize = 50;
 

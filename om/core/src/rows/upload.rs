@@ -36,13 +36,13 @@ pub struct UploadRow {
     pub checksum: Option<(ChecksumAlgorithm, ChecksumType)>,
     #[n(6)]
     pub lock: Option<ObjectLock>,
-    /// Encryption of all parts. `None` if they are not encrypted.
+    /// Encryption settings shared by all parts. `None` if unencrypted.
     #[n(7)]
     pub encryption: Option<Encryption>,
     /// ACL of the completed object.
     #[n(8)]
     pub acl: Option<Acl>,
-    /// Replication of the parts' blocks. `None` means the replication of the bucket.
+    /// Replication config for the parts' blocks. `None` uses the bucket's.
     #[n(9)]
     pub replication: Option<Replication>,
 }
@@ -81,13 +81,12 @@ pub struct PartRow {
     /// Salt of the part's stream, if the upload is encrypted.
     #[n(6)]
     pub salt: Option<Salt>,
-    /// Range that the part was copied from. Set only if the checksum of the whole source object is
-    /// known.
+    /// Source range of a copied part. Set only if the source's full-object checksum is known.
     #[n(7)]
     pub range_of: Option<Box<RangeSource>>,
 }
 
-/// Result of a completed upload. A client that sends the same completion again gets the same reply.
+/// Cached result of a completed upload, returned if the client retries the completion.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct CompletedRow {
     #[n(0)]

@@ -10,11 +10,11 @@ use crate::rows::{ContainerPhase, ContainerRow, DeletionRow, ScanControl, for_ea
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DeletionPolicy {
-    /// Maximum number of rows to read in one pass. The next pass continues after them.
+    /// Maximum number of rows to read per pass. The next pass resumes where this one stopped.
     pub rows_per_pass: usize,
-    /// Maximum number of deletions that one datanode works on at the same time.
+    /// Maximum number of in-flight deletions per datanode.
     pub per_datanode: usize,
-    /// Time after which an unacknowledged command is repeated.
+    /// Time after which an unacknowledged command is resent.
     pub repeat_after: Millis,
 }
 
@@ -75,13 +75,13 @@ pub struct DeletionPlan {
     pub finished: Vec<u64>,
     /// Number of new commands in this pass.
     pub ordered: usize,
-    /// Whether there are more rows after the ones that were read.
+    /// Whether unread rows remain.
     pub has_more: bool,
 }
 
-/// Reads the next rows, creates commands for them, and returns which deletions are finished.
-/// `copying` lists the containers that are being copied to another datanode. Their deletions stay
-/// open, because the new replica may still contain the blocks.
+/// Scans the next batch of deletions, generates datanode commands for them, and returns the
+/// finished deletions. `copying` lists containers that are being copied to another datanode. Their
+/// deletions stay pending, because the new replica may still contain the blocks.
 pub fn plan_deletions(
     tables: &dyn ReadTables,
     view: &ClusterView,
@@ -174,8 +174,8 @@ fn plan_one(
             plan.ordered += 1;
         }
     }
-    // If a replica is missing, the deletion is not finished: the replica's replacement must still
-    // delete the blocks, and so must the replica itself if its datanode comes back.
+    // Keep the deletion pending while a replica is missing. Both the replacement and the missing
+    // replica, should its datanode return, must still delete the blocks.
     let is_settled = holders >= container.replication.copies()
         && owing == 0
         && !copying.contains(&row.container);

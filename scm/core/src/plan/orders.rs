@@ -1,6 +1,6 @@
 //! Commands that a datanode receives in heartbeat replies.
 //!
-//! They are derived from the rows and from the datanode's own last report, and repeated until a
+//! Commands are derived from the rows and from the datanode's own last report, and repeated until a
 //! report shows their effect. A new leader sends the same commands again.
 
 use tables::{ReadTables, StorageFault};
@@ -19,7 +19,7 @@ pub enum NodeOrder {
     CloseContainer { container: ContainerId, pipeline: Option<PipelineId> },
 }
 
-/// Returns the commands that concern pipelines, and those that close containers.
+/// Returns the pipeline commands and container close commands for a datanode.
 pub fn plan_orders(
     tables: &dyn ReadTables,
     view: &ClusterView,

@@ -32,10 +32,9 @@ pub struct KeyPolicy {
     pub keep_for: Millis,
 }
 
-/// Maximum number of keys. If there are more, the oldest ones are removed, even if they have not
-/// been kept for long enough. Otherwise a cluster whose leader changes every hour would accumulate
-/// keys forever. Rotations are at least `activate_after` apart, so a key that is still used for
-/// signing is never removed.
+/// Maximum number of keys to retain. Beyond this limit, the oldest keys are removed early.
+/// Otherwise, a cluster whose leader changes every hour would accumulate keys forever. Rotations
+/// are at least `activate_after` apart, so the active signing key is never removed.
 const MAX_KEYS: usize = 16;
 
 impl KeyPolicy {
@@ -64,8 +63,8 @@ pub struct Rotation {
 }
 
 impl KeyAges {
-    /// Starts to measure the age of each new key, and forgets removed keys. `uptime` is the
-    /// leader's monotonic clock.
+    /// Starts tracking the age of each new key, and forgets removed keys. `uptime` is the leader's
+    /// monotonic clock.
     pub fn update(&mut self, keys: &Keys, uptime: Millis) {
         self.now = uptime;
         self.known_since.retain(|id, _| keys.iter().any(|(known, _)| known == id));

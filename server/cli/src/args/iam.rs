@@ -1,10 +1,11 @@
-//! `trioxide admin user|group|role|policy|key`: identities of an account, through IAM calls.
+//! `trioxide admin user|group|role|policy|key`: manages an account's identities through the IAM
+//! API.
 
 use std::path::PathBuf;
 
 use clap::Subcommand;
 
-/// Commands that users, groups and roles have in common. All three can have policies.
+/// Subcommands shared by users, groups and roles, all of which can hold policies.
 #[derive(Debug, Subcommand)]
 pub enum HolderCommand {
     /// List the names of all identities of this kind
@@ -14,10 +15,10 @@ pub enum HolderCommand {
     /// Create an identity
     Create {
         name: String,
-        /// Path, which begins and ends with / as in AWS IAM
+        /// IAM path; must begin and end with a slash
         #[arg(long)]
         path: Option<String>,
-        /// For a role: file with the trust policy, which says who may assume the role
+        /// Trust policy file, which controls who can assume the role (roles only)
         #[arg(long, value_name = "FILE")]
         trust: Option<PathBuf>,
     },
@@ -38,13 +39,13 @@ pub enum HolderCommand {
     },
     /// Delete an inline policy
     DeletePolicy { name: String, policy: String },
-    /// For a group: list its members
+    /// List a group's members (groups only)
     Members { name: String },
-    /// For a group: add a user
+    /// Add a user to a group (groups only)
     Add { name: String, user: String },
-    /// For a group: remove a user
+    /// Remove a user from a group (groups only)
     Remove { name: String, user: String },
-    /// For a role: replace the trust policy, which says who may assume the role
+    /// Replace the trust policy, which controls who can assume the role (roles only)
     Trust {
         name: String,
         #[arg(value_name = "FILE")]
@@ -64,7 +65,7 @@ pub enum PolicyCommand {
         #[arg(value_name = "FILE")]
         document: PathBuf,
     },
-    /// Add a new version, which takes effect immediately
+    /// Create a new policy version, which takes effect immediately
     Update {
         arn: String,
         #[arg(value_name = "FILE")]
@@ -83,7 +84,7 @@ pub enum KeyCommand {
     },
     /// Create a key pair and show its secret once
     Create {
-        /// User who gets the keys [default: the account itself]
+        /// User to create the key pair for [default: the account itself]
         user: Option<String>,
     },
     /// Disable a key: requests signed with it fail from now on

@@ -1,7 +1,7 @@
 //! `trioxide selftest`: checks whether objects stored on this machine survive a power failure.
 //!
-//! Each module measures one property and evaluates the result in a pure function. All files are in
-//! a separate directory, which is removed at the end (`folder`).
+//! Each module measures one property and evaluates the result in a pure function. All files are
+//! written to a separate directory, which is removed at the end (`folder`).
 
 mod clock;
 mod features;
@@ -36,10 +36,10 @@ pub struct SelftestArgs {
     /// Existing directory on the disk to test
     #[arg(long, value_name = "DIR")]
     data: PathBuf,
-    /// Test a real power failure: you have this many minutes to pull the plug
+    /// Run a real power failure test, allowing this many minutes to cut the power
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=60))]
     minutes: Option<u64>,
-    /// Last number that you saw before the power failed
+    /// Last record number printed before the power was cut
     #[arg(
         long,
         value_name = "NUMBER",
@@ -55,7 +55,7 @@ pub struct SelftestArgs {
     json: bool,
 }
 
-/// Findings about the machine, and measured values.
+/// Findings and measurements for this machine.
 #[derive(Debug, Default)]
 struct Examination {
     findings: Vec<Finding>,
@@ -169,7 +169,8 @@ impl Examination {
         let has_problem = self.findings.iter().any(|finding| finding.level == Level::Problem);
         let are_needed = verified.as_ref().is_some_and(PowerCut::needs_records);
         if !are_needed && !stop.load(Ordering::Relaxed) {
-            // If this fails, a new test fails as well and reports the error.
+            // Safe to ignore: the next power failure test would also fail, and would report the
+            // error.
             let _ = folder.remove_records();
         }
         if are_needed {

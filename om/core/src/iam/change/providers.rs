@@ -1,5 +1,4 @@
-//! Changes to identity providers, which authenticate people and services that are not users of the
-//! account.
+//! Changes to identity providers, which authenticate an account's federated users and services.
 
 use types::{IamError, IamErrorCode, IamValue};
 
@@ -36,7 +35,7 @@ impl ChangeContext<'_> {
     }
 
     pub(super) fn delete_provider(&mut self, arn: &str) -> ApplyResult<IamValue, IamError> {
-        // IAM accepts the deletion of a provider that does not exist.
+        // In IAM, deleting a nonexistent provider succeeds.
         if let Some(url) = self.provider_url(arn) {
             self.tables.delete(OIDC_PROVIDERS, &named(&self.account.id, &url));
         }
