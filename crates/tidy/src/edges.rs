@@ -3,7 +3,8 @@
 //! Layering rules: `types` has no workspace dependencies. Core packages depend on `types` and
 //! `tables`, and API packages on `types` and `rpc`. Each role depends on its own core and API
 //! packages, and on other roles only through their APIs (gateway → om → scm ← datanode ← gateway),
-//! so that roles can be started and upgraded in a fixed order. Only `server` depends on all roles.
+//! so that roles can be started and upgraded in a fixed order. Only `server` and `sim` depend on
+//! all roles.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -83,6 +84,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "datanode-api",
         ],
     ),
+    ("server-membership", &["types", "runtime", "rpc", "raft-node", "server-config"]),
     ("server-config", &["types", "raft-node", "om-api"]),
     (
         "server-cli",
@@ -120,9 +122,29 @@ const EDGES: &[(&str, &[&str])] = &[
             "bucket-config",
             "server-config",
             "server-cli",
+            "server-membership",
         ],
     ),
-    ("sim", &["types", "tables", "runtime", "rpc", "raft-node"]),
+    (
+        "sim",
+        &[
+            "types",
+            "tables",
+            "runtime",
+            "rpc",
+            "raft-node",
+            "om",
+            "om-api",
+            "om-core",
+            "scm",
+            "scm-api",
+            "scm-core",
+            "datanode",
+            "datanode-api",
+            "gateway",
+            "server-membership",
+        ],
+    ),
     ("bench", &[]),
     ("tidy", &[]),
 ];
