@@ -33,7 +33,9 @@ def pip_wheel(folder):
         page = reply.read().decode()
     link = re.search(r'href="([^"]*/' + re.escape(PIP) + r')[#"]', page)
     if link is None:
-        raise SystemExit(f"cannot install pip: this Python has no ensurepip, and {index} has no {PIP}; install python3-venv")
+        raise SystemExit(
+            f"cannot install pip: this Python has no ensurepip, and {index} has no {PIP}; install python3-venv"
+        )
     with urllib.request.urlopen(urllib.parse.urljoin(index, link[1]), timeout=60) as reply:
         wheel = reply.read()
     if hashlib.sha256(wheel).hexdigest() != PIP_SHA256:
@@ -54,13 +56,16 @@ def main():
     python = folder / "bin" / "python"
     try:
         import ensurepip  # noqa: F401
+
         venv.create(folder, with_pip=True, symlinks=True)
         pip, env = [python, "-m", "pip"], None
     except ImportError:
         venv.create(folder, with_pip=False, symlinks=True)
         pip, env = [python, "-m", "pip"], {**os.environ, "PYTHONPATH": str(pip_wheel(folder))}
     wanted = [word for path in requirements for word in ("-r", path)]
-    subprocess.run([*pip, "install", "--quiet", "--disable-pip-version-check", *wanted], check=True, env=env)
+    subprocess.run(
+        [*pip, "install", "--quiet", "--disable-pip-version-check", *wanted], check=True, env=env
+    )
     # Written last: the file marks the environment as complete.
     stamp.write_text(stamp_of(requirements))
 

@@ -77,7 +77,10 @@ class Cluster:
         nodes = {}
         for role, count in (("scm", scm), ("om", om), ("datanode", datanode), ("gateway", gateway)):
             for index in range(count):
-                ports = {what: free_port() if free_ports else port + 100 * index for what, port in PORTS[role].items()}
+                ports = {
+                    what: free_port() if free_ports else port + 100 * index
+                    for what, port in PORTS[role].items()
+                }
                 nodes[f"{PREFIX[role]}{index + 1}"] = {"role": role, "ports": ports}
         alphabet = string.ascii_uppercase + string.digits
         plan = {
@@ -88,9 +91,16 @@ class Cluster:
         self.folder.mkdir(parents=True, exist_ok=True)
         # The directory contains secret keys.
         self.folder.chmod(0o700)
-        token = subprocess.run([self.binary, "token"], check=True, capture_output=True, text=True).stdout.strip()
+        token = subprocess.run(
+            [self.binary, "token"], check=True, capture_output=True, text=True
+        ).stdout.strip()
         self._write("join-token", token + "\n")
-        self._write("credentials", "[default]\naws_access_key_id = {access_key}\naws_secret_access_key = {secret_key}\n".format(**plan))
+        self._write(
+            "credentials",
+            "[default]\naws_access_key_id = {access_key}\naws_secret_access_key = {secret_key}\n".format(
+                **plan
+            ),
+        )
         (self.folder / "conf").mkdir(exist_ok=True)
         for name in nodes:
             self._write(f"conf/{name}.toml", self._config(plan, name, extra))
@@ -107,7 +117,7 @@ class Cluster:
     def _config(self, plan, name, extra):
         node = plan["nodes"][name]
         lines = [
-            f'# {name} of the local cluster, written by deploy/cluster/cluster.py.',
+            f"# {name} of the local cluster, written by deploy/cluster/cluster.py.",
             f'node = "{name}"',
             f'data = "{self.data(name)}"',
             f'join_token_file = "{self.folder / "join-token"}"',
@@ -117,16 +127,33 @@ class Cluster:
         ]
         for role in ("om", "scm"):
             members = {n: v["ports"]["rpc"] for n, v in plan["nodes"].items() if v["role"] == role}
-            lines += ["", f"[{role}.nodes]"] + [f'{member} = "127.0.0.1:{port}"' for member, port in members.items()]
+            lines += ["", f"[{role}.nodes]"] + [
+                f'{member} = "127.0.0.1:{port}"' for member, port in members.items()
+            ]
         if node["role"] == "datanode":
-            lines += ["", "[datanode]", f'rpc_addr = "127.0.0.1:{node["ports"]["rpc"]}"',
-                      f'data_addr = "127.0.0.1:{node["ports"]["data"]}"']
+            lines += [
+                "",
+                "[datanode]",
+                f'rpc_addr = "127.0.0.1:{node["ports"]["rpc"]}"',
+                f'data_addr = "127.0.0.1:{node["ports"]["data"]}"',
+            ]
         if node["role"] == "gateway":
-            lines += ["", "[gateway]", f's3_addr = "127.0.0.1:{node["ports"]["s3"]}"',
-                      "", "[ozone]", f'rpc_addr = "127.0.0.1:{node["ports"]["ozone_rpc"]}"',
-                      f'data_addr = "127.0.0.1:{node["ports"]["ozone_data"]}"']
+            lines += [
+                "",
+                "[gateway]",
+                f's3_addr = "127.0.0.1:{node["ports"]["s3"]}"',
+                "",
+                "[ozone]",
+                f'rpc_addr = "127.0.0.1:{node["ports"]["ozone_rpc"]}"',
+                f'data_addr = "127.0.0.1:{node["ports"]["ozone_data"]}"',
+            ]
         if node["role"] == "om":
-            lines += ["", "[root]", f'access_key = "{plan["access_key"]}"', f'secret_key = "{plan["secret_key"]}"']
+            lines += [
+                "",
+                "[root]",
+                f'access_key = "{plan["access_key"]}"',
+                f'secret_key = "{plan["secret_key"]}"',
+            ]
         return "\n".join(lines) + "\n" + (("\n" + extra + "\n") if extra else "")
 
     # --- names and addresses ---
@@ -163,8 +190,12 @@ class Cluster:
             raise SystemExit(f"unknown node {name}; the cluster has {', '.join(self.names())}")
         if name not in self._processes:
             self._processes[name] = Process(
-                name, [self.binary, self.role(name), "--config", self.folder / "conf" / f"{name}.toml"],
-                self.folder, ready_url=self.admin_url(name) + "/health/ready", cwd=self.folder)
+                name,
+                [self.binary, self.role(name), "--config", self.folder / "conf" / f"{name}.toml"],
+                self.folder,
+                ready_url=self.admin_url(name) + "/health/ready",
+                cwd=self.folder,
+            )
         return self._processes[name]
 
     # --- starting and stopping ---
@@ -182,11 +213,19 @@ class Cluster:
 
     def wait_writable(self, timeout=90):
         """Waits until the OM can write: it has a leader and free blocks."""
+
         def writable():
             try:
                 return self.admin("status")["om"]["can_write"]
-            except (subprocess.CalledProcessError, subprocess.TimeoutExpired, TypeError, ValueError, IndexError):
+            except (
+                subprocess.CalledProcessError,
+                subprocess.TimeoutExpired,
+                TypeError,
+                ValueError,
+                IndexError,
+            ):
                 return False
+
         wait_until(writable, timeout, "the cluster accepts writes", pause=0.2)
         return self
 
@@ -221,10 +260,18 @@ class Cluster:
         """
         access, secret = self.keys
         env = {**os.environ, "AWS_ACCESS_KEY_ID": access, "AWS_SECRET_ACCESS_KEY": secret}
-        gateways = [gateway] if gateway else [name for name in self.names("gateway") if self.process(name).alive()]
+        gateways = (
+            [gateway]
+            if gateway
+            else [name for name in self.names("gateway") if self.process(name).alive()]
+        )
         run = subprocess.run(
             [self.binary, "admin", "--json", "--endpoint", self.admin_url(gateways[0]), *arguments],
-            env=env, capture_output=True, text=True, timeout=60)
+            env=env,
+            capture_output=True,
+            text=True,
+            timeout=60,
+        )
         run.check_returncode()
         return json.loads(run.stdout)
 
@@ -234,17 +281,24 @@ class Cluster:
             roles = self.admin(role, "roles")
         except (subprocess.CalledProcessError, subprocess.TimeoutExpired, ValueError, IndexError):
             return None
-        endpoints = [member["endpoint"] for member in roles["members"] if member["id"] == roles["leader"]]
+        endpoints = [
+            member["endpoint"] for member in roles["members"] if member["id"] == roles["leader"]
+        ]
         return self.named(endpoints[0]) if endpoints else None
 
     def named(self, endpoint):
         """Returns the name of the node with this RPC endpoint."""
-        return next(name for name in self.names() if endpoint.endswith(f":{self.plan['nodes'][name]['ports'].get('rpc')}"))
+        return next(
+            name
+            for name in self.names()
+            if endpoint.endswith(f":{self.plan['nodes'][name]['ports'].get('rpc')}")
+        )
 
     def wait_leader(self, role, timeout=30, other_than=None):
         def elected():
             name = self.leader(role)
             return name if name and name != other_than and self.process(name).alive() else None
+
         return wait_until(elected, timeout, f"a leader of {role}")
 
 
@@ -255,17 +309,46 @@ def report(cluster):
     print(f"access key        {access}")
     print(f"secret key        {secret}")
     print(f"logs              {cluster.folder / 'logs'}")
-    print(f"in this shell     eval \"$({os.path.relpath(__file__)} --dir {os.path.relpath(cluster.folder)} env)\"")
-    print(f"then              aws s3 mb s3://first && aws s3 cp README.md s3://first/ && aws s3 ls s3://first/")
+    print(
+        f'in this shell     eval "$({os.path.relpath(__file__)} --dir {os.path.relpath(cluster.folder)} env)"'
+    )
+    print(
+        f"then              aws s3 mb s3://first && aws s3 cp README.md s3://first/ && aws s3 ls s3://first/"
+    )
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument("--dir", default="cluster", help="cluster directory (default: cluster)")
-    parser.add_argument("--bin", default="target/release/trioxide", help="path of the trioxide binary (default: target/release/trioxide)")
-    parser.add_argument("--free-ports", action="store_true", help="use any free ports instead of the default ones for a new cluster")
-    parser.add_argument("command", choices=["up", "down", "status", "start", "stop", "kill", "restart", "pause", "resume",
-                                            "wipe", "leader", "env"])
+    parser.add_argument(
+        "--bin",
+        default="target/release/trioxide",
+        help="path of the trioxide binary (default: target/release/trioxide)",
+    )
+    parser.add_argument(
+        "--free-ports",
+        action="store_true",
+        help="use any free ports instead of the default ones for a new cluster",
+    )
+    parser.add_argument(
+        "command",
+        choices=[
+            "up",
+            "down",
+            "status",
+            "start",
+            "stop",
+            "kill",
+            "restart",
+            "pause",
+            "resume",
+            "wipe",
+            "leader",
+            "env",
+        ],
+    )
     parser.add_argument("nodes", nargs="*")
     options = parser.parse_args()
     cluster = Cluster(options.dir, options.bin)
@@ -276,8 +359,13 @@ def main():
         if options.command == "down":
             return
         raise SystemExit(f"no cluster in {cluster.folder}; create one with `cluster.py up`")
-    if options.command in ("start", "stop", "kill", "restart", "pause", "resume", "wipe", "leader") and not options.nodes:
-        parser.error(f"{options.command} needs a name: a node such as om1, or om or scm for `leader`")
+    if (
+        options.command in ("start", "stop", "kill", "restart", "pause", "resume", "wipe", "leader")
+        and not options.nodes
+    ):
+        parser.error(
+            f"{options.command} needs a name: a node such as om1, or om or scm for `leader`"
+        )
 
     match options.command:
         case "up":
@@ -294,9 +382,13 @@ def main():
             down = 0
             for name in cluster.names():
                 process = cluster.process(name)
-                state = "down" if not process.alive() else "ready" if process.ready() else "not ready"
+                state = (
+                    "down" if not process.alive() else "ready" if process.ready() else "not ready"
+                )
                 down += state != "ready"
-                print(f"{name:8}{cluster.role(name):10}{state:10}{process.pid or '':>8}  {cluster.admin_url(name)}")
+                print(
+                    f"{name:8}{cluster.role(name):10}{state:10}{process.pid or '':>8}  {cluster.admin_url(name)}"
+                )
             raise SystemExit(1 if down else 0)
         case "start":
             cluster.start(*options.nodes).wait_ready(*options.nodes)
@@ -320,9 +412,13 @@ def main():
             print(name)
         case "env":
             access, secret = cluster.keys
-            for variable, value in (("AWS_ENDPOINT_URL", cluster.s3_urls()[0]), ("AWS_ACCESS_KEY_ID", access),
-                                    ("AWS_SECRET_ACCESS_KEY", secret), ("AWS_DEFAULT_REGION", "us-east-1"),
-                                    ("TRIOXIDE_ENDPOINT", cluster.admin_url(cluster.names("gateway")[0]))):
+            for variable, value in (
+                ("AWS_ENDPOINT_URL", cluster.s3_urls()[0]),
+                ("AWS_ACCESS_KEY_ID", access),
+                ("AWS_SECRET_ACCESS_KEY", secret),
+                ("AWS_DEFAULT_REGION", "us-east-1"),
+                ("TRIOXIDE_ENDPOINT", cluster.admin_url(cluster.names("gateway")[0])),
+            ):
                 print(f"export {variable}='{value}'")
 
 

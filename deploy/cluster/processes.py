@@ -116,12 +116,22 @@ class Process:
         self.pid_file.parent.mkdir(parents=True, exist_ok=True)
         # Drop the shell's TRIOXIDE_ variables, so that they do not change the settings of a test or
         # cluster.
-        inherited = {name: value for name, value in os.environ.items() if not name.startswith("TRIOXIDE_")}
+        inherited = {
+            name: value for name, value in os.environ.items() if not name.startswith("TRIOXIDE_")
+        }
         with open(self.log, "ab") as log:
             self._child = subprocess.Popen(
-                self.command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=self.cwd,
-                env={**inherited, **self.env}, start_new_session=True)
-        self.pid_file.write_text(json.dumps({"pid": self._child.pid, "started": _started_at(self._child.pid)}))
+                self.command,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                cwd=self.cwd,
+                env={**inherited, **self.env},
+                start_new_session=True,
+            )
+        self.pid_file.write_text(
+            json.dumps({"pid": self._child.pid, "started": _started_at(self._child.pid)})
+        )
         return self
 
     @property
@@ -173,7 +183,9 @@ class Process:
             try:
                 return self._child.wait(timeout)
             except subprocess.TimeoutExpired:
-                raise TimeoutError(f"{self.name} is still running {timeout} s after {after}") from None
+                raise TimeoutError(
+                    f"{self.name} is still running {timeout} s after {after}"
+                ) from None
         wait_until(lambda: not self.alive(), timeout, f"{self.name} ends after {after}", 0.01)
 
     def ready(self):
@@ -183,14 +195,20 @@ class Process:
         deadline = time.monotonic() + timeout
         while not self.ready():
             if not self.alive():
-                raise NotReady(f"{self.name} exited before it was ready; last lines of {self.log}:\n{self.log_tail()}")
+                raise NotReady(
+                    f"{self.name} exited before it was ready; last lines of {self.log}:\n{self.log_tail()}"
+                )
             if time.monotonic() > deadline:
-                raise NotReady(f"{self.name} is not ready after {timeout} s ({self.ready_url}); "
-                               f"last lines of {self.log}:\n{self.log_tail()}")
+                raise NotReady(
+                    f"{self.name} is not ready after {timeout} s ({self.ready_url}); "
+                    f"last lines of {self.log}:\n{self.log_tail()}"
+                )
             time.sleep(0.05)
         # If this process exited because its port was taken, the response came from another server.
         if not self.alive():
-            raise NotReady(f"{self.name} exited, but another process uses its port; last lines of {self.log}:\n{self.log_tail()}")
+            raise NotReady(
+                f"{self.name} exited, but another process uses its port; last lines of {self.log}:\n{self.log_tail()}"
+            )
         return self
 
     def log_tail(self, lines=40):

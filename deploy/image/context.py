@@ -38,11 +38,15 @@ def shared_libraries(binary):
     listed = subprocess.run(["ldd", binary], capture_output=True, text=True)
     if listed.returncode != 0:
         if machine(binary) != machine(sys.executable):
-            raise SystemExit(f"{binary} is for another architecture; run this script on a machine with that architecture")
+            raise SystemExit(
+                f"{binary} is for another architecture; run this script on a machine with that architecture"
+            )
         return []  # The binary is static.
     missing = re.findall(r"(\S+) => not found", listed.stdout)
     if missing:
-        raise SystemExit(f"{binary} needs libraries that this machine does not have: {', '.join(missing)}")
+        raise SystemExit(
+            f"{binary} needs libraries that this machine does not have: {', '.join(missing)}"
+        )
     return re.findall(r"(/\S+) \(0x", listed.stdout)
 
 
@@ -65,17 +69,26 @@ def prepare(binary, output):
     if certificates:
         install(root, certificates, CERTIFICATES[0])
     else:
-        print("context.py: this machine has no CA certificates, so the image will have none", file=sys.stderr)
+        print(
+            "context.py: this machine has no CA certificates, so the image will have none",
+            file=sys.stderr,
+        )
     install(root, ROOT / "LICENSE", f"{DOCS}/LICENSE")
     (root / DOCS / "sbom.cdx.json").write_text(json.dumps(sbom(libraries), indent=1) + "\n")
-    (root / "etc/passwd").write_text("root:x:0:0::/:/sbin/nologin\ntrioxide:x:1000:1000::/data:/sbin/nologin\n")
+    (root / "etc/passwd").write_text(
+        "root:x:0:0::/:/sbin/nologin\ntrioxide:x:1000:1000::/data:/sbin/nologin\n"
+    )
     (root / "etc/group").write_text("root:x:0:\ntrioxide:x:1000:\n")
     (output / "data").mkdir()
 
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument("--bin", type=pathlib.Path, required=True, help="the trioxide binary")
-    parser.add_argument("--output", type=pathlib.Path, required=True, help="directory to create or replace")
+    parser.add_argument(
+        "--output", type=pathlib.Path, required=True, help="directory to create or replace"
+    )
     arguments = parser.parse_args()
     prepare(arguments.bin, arguments.output)

@@ -28,12 +28,16 @@ def prepare(output):
     tools = {name: shutil.which(name) for name in ("bash", "busybox", "curl")}
     missing = [name for name, path in tools.items() if path is None]
     if missing:
-        raise SystemExit(f"this machine lacks {' and '.join(missing)} (Debian: apt install busybox-static curl)")
+        raise SystemExit(
+            f"this machine lacks {' and '.join(missing)} (Debian: apt install busybox-static curl)"
+        )
     for name, path in tools.items():
         install(output, path, f"usr/bin/{name}", 0o755)
         for library in shared_libraries(path):
             install(output, library, library, 0o755)
-    applets = subprocess.run([tools["busybox"], "--list"], check=True, capture_output=True, text=True).stdout.split()
+    applets = subprocess.run(
+        [tools["busybox"], "--list"], check=True, capture_output=True, text=True
+    ).stdout.split()
     for applet in applets:
         if not (programs / applet).exists():
             (programs / applet).symlink_to("busybox")
@@ -49,6 +53,10 @@ def prepare(output):
 
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--output", type=pathlib.Path, required=True, help="directory to create or replace")
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument(
+        "--output", type=pathlib.Path, required=True, help="directory to create or replace"
+    )
     prepare(parser.parse_args().output)

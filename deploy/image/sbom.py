@@ -29,7 +29,9 @@ def packages_of_binary(lock):
     def find(dependency):
         # An entry is `name`, or `name version` if there are several versions.
         name, *version = dependency.split()[:2]
-        return next(package for package in by_name[name] if not version or package["version"] == version[0])
+        return next(
+            package for package in by_name[name] if not version or package["version"] == version[0]
+        )
 
     found, waiting = {}, [by_name[BINARY][0]]
     while waiting:
@@ -49,27 +51,44 @@ def reference(package):
 
 def component(package):
     """Returns the entry of a package from Cargo.lock. Only packages from a registry have a hash."""
-    entry = {"type": "library", "bom-ref": reference(package), "name": package["name"], "version": package["version"]}
+    entry = {
+        "type": "library",
+        "bom-ref": reference(package),
+        "name": package["name"],
+        "version": package["version"],
+    }
     if "source" in package:
-        entry |= {"purl": reference(package), "hashes": [{"alg": "SHA-256", "content": package["checksum"]}]}
+        entry |= {
+            "purl": reference(package),
+            "hashes": [{"alg": "SHA-256", "content": package["checksum"]}],
+        }
     return entry
 
 
 def library(path):
     """Returns the entry of a shared library, with its package if dpkg knows it."""
     path = pathlib.Path(path)
-    entry = {"type": "library", "bom-ref": f"file:{path}", "name": path.name,
-             "hashes": [{"alg": "SHA-256", "content": hashlib.sha256(path.read_bytes()).hexdigest()}]}
+    entry = {
+        "type": "library",
+        "bom-ref": f"file:{path}",
+        "name": path.name,
+        "hashes": [{"alg": "SHA-256", "content": hashlib.sha256(path.read_bytes()).hexdigest()}],
+    }
     try:
         # dpkg lists some files under their old path, from before /lib became a link to /usr/lib.
         names = [path, path.resolve(), str(path.resolve()).removeprefix("/usr")]
-        owner = next(filter(None, (query("--search", name).partition(": ")[0] for name in names)), "")
+        owner = next(
+            filter(None, (query("--search", name).partition(": ")[0] for name in names)), ""
+        )
         version = owner and query("--show", "--showformat=${Version}", owner)
     except FileNotFoundError:
         return entry
     if version:
         system = platform.freedesktop_os_release()["ID"]
-        entry |= {"version": version, "purl": f"pkg:deb/{system}/{owner.partition(':')[0]}@{version}"}
+        entry |= {
+            "version": version,
+            "purl": f"pkg:deb/{system}/{owner.partition(':')[0]}@{version}",
+        }
     return entry
 
 
@@ -81,13 +100,25 @@ def sbom(libraries=()):
     packages = packages_of_binary(tomllib.loads((ROOT / "Cargo.lock").read_text()))
     binary, _ = next(iter(packages.values()))
     libraries = [library(path) for path in libraries]
-    dependencies = [{"ref": ref, "dependsOn": sorted(map(reference, needs))} for ref, (_, needs) in packages.items()]
+    dependencies = [
+        {"ref": ref, "dependsOn": sorted(map(reference, needs))}
+        for ref, (_, needs) in packages.items()
+    ]
     dependencies[0]["dependsOn"] += [entry["bom-ref"] for entry in libraries]
     return {
-        "bomFormat": "CycloneDX", "specVersion": "1.5", "version": 1,
-        "metadata": {"component": component(binary) | {"type": "application", "name": "trioxide",
-                                                       "licenses": [{"license": {"id": "Apache-2.0"}}]}},
-        "components": [component(package) for package, _ in list(packages.values())[1:]] + libraries,
+        "bomFormat": "CycloneDX",
+        "specVersion": "1.5",
+        "version": 1,
+        "metadata": {
+            "component": component(binary)
+            | {
+                "type": "application",
+                "name": "trioxide",
+                "licenses": [{"license": {"id": "Apache-2.0"}}],
+            }
+        },
+        "components": [component(package) for package, _ in list(packages.values())[1:]]
+        + libraries,
         "dependencies": dependencies,
     }
 

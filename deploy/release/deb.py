@@ -66,21 +66,38 @@ def package(program, release):
     # Debian sorts `~` first, so the release candidate `0.2.0~rc.1` precedes `0.2.0`.
     version = release.version.replace("-", "~")
     facts = {
-        "version": version, "architecture": program.debian_architecture, "maintainer": MAINTAINER, "homepage": HOMEPAGE,
-        "glibc": "{}.{}".format(*program.glibc), "date": email.utils.formatdate(release.time),
+        "version": version,
+        "architecture": program.debian_architecture,
+        "maintainer": MAINTAINER,
+        "homepage": HOMEPAGE,
+        "glibc": "{}.{}".format(*program.glibc),
+        "date": email.utils.formatdate(release.time),
     }
     files = contents(program, release, facts)
     facts["kibibytes"] = sum(-(-len(file.content) // 1024) for file in files.values())
     control = {name: File.read(SCRIPTS / name, 0o755) for name in ("postinst", "prerm", "postrm")}
     control["control"] = File(CONTROL.format(**facts).encode())
-    control["conffiles"] = File("".join(f"/{path}\n" for path in files if path.startswith("etc/")).encode())
-    control["md5sums"] = File("".join(
-        f"{hashlib.md5(file.content).hexdigest()}  {path}\n" for path, file in files.items() if not path.startswith("etc/")).encode())
-    return f"trioxide_{version}_{program.debian_architecture}.deb", ar([
-        ("debian-binary", b"2.0\n"),
-        ("control.tar.xz", lzma.compress(tar(control, release.time, top="."))),
-        ("data.tar.xz", lzma.compress(tar(files, release.time, top=".", folder_modes=FOLDER_MODES))),
-    ], release.time)
+    control["conffiles"] = File(
+        "".join(f"/{path}\n" for path in files if path.startswith("etc/")).encode()
+    )
+    control["md5sums"] = File(
+        "".join(
+            f"{hashlib.md5(file.content).hexdigest()}  {path}\n"
+            for path, file in files.items()
+            if not path.startswith("etc/")
+        ).encode()
+    )
+    return f"trioxide_{version}_{program.debian_architecture}.deb", ar(
+        [
+            ("debian-binary", b"2.0\n"),
+            ("control.tar.xz", lzma.compress(tar(control, release.time, top="."))),
+            (
+                "data.tar.xz",
+                lzma.compress(tar(files, release.time, top=".", folder_modes=FOLDER_MODES)),
+            ),
+        ],
+        release.time,
+    )
 
 
 def contents(program, release, facts):
@@ -98,5 +115,7 @@ def contents(program, release, facts):
         text = unit.read_text().replace("/usr/local/bin/", "/usr/bin/")
         files[f"usr/lib/systemd/system/{unit.name}"] = File(text.encode())
     files |= {COMPLETIONS[shell]: File(script) for shell, script in release.completions.items()}
-    files |= {f"usr/share/man/man1/{page}.gz": File(gz(text)) for page, text in release.man_pages.items()}
+    files |= {
+        f"usr/share/man/man1/{page}.gz": File(gz(text)) for page, text in release.man_pages.items()
+    }
     return dict(sorted(files.items()))

@@ -41,9 +41,13 @@ def commit_time():
     """Returns the time for all entries of the archives, in seconds since 1970."""
     if "SOURCE_DATE_EPOCH" in os.environ:
         return int(os.environ["SOURCE_DATE_EPOCH"])
-    done = subprocess.run(["git", "log", "-1", "--format=%ct"], cwd=ROOT, capture_output=True, text=True)
+    done = subprocess.run(
+        ["git", "log", "-1", "--format=%ct"], cwd=ROOT, capture_output=True, text=True
+    )
     if done.returncode != 0:
-        raise SystemExit("this directory is not a git checkout; set SOURCE_DATE_EPOCH to the release time")
+        raise SystemExit(
+            "this directory is not a git checkout; set SOURCE_DATE_EPOCH to the release time"
+        )
     return int(done.stdout)
 
 
@@ -56,8 +60,14 @@ def tarball(program, release):
         "trioxide.toml": File.read(ROOT / "deploy/trioxide.toml"),
         "sbom.cdx.json": File(release.sbom),
     }
-    files |= {f"systemd/{unit.name}": File.read(unit) for unit in (ROOT / "deploy/systemd").glob("*.service")}
-    files |= {f"completions/{SHELLS[shell]}": File(script) for shell, script in release.completions.items()}
+    files |= {
+        f"systemd/{unit.name}": File.read(unit)
+        for unit in (ROOT / "deploy/systemd").glob("*.service")
+    }
+    files |= {
+        f"completions/{SHELLS[shell]}": File(script)
+        for shell, script in release.completions.items()
+    }
     files |= {f"man/man1/{page}": File(text) for page, text in release.man_pages.items()}
     return f"{name}.tar.gz", gz(tar(files, release.time, top=name))
 
@@ -75,16 +85,27 @@ def create(binaries, output):
     shutil.rmtree(output, ignore_errors=True)
     output.mkdir(parents=True)
     sums = {name: hashlib.sha256(content).hexdigest() for name, content in sorted(packages.items())}
-    packages["SHA256SUMS"] = "".join(f"{digest}  {name}\n" for name, digest in sums.items()).encode()
+    packages["SHA256SUMS"] = "".join(
+        f"{digest}  {name}\n" for name, digest in sums.items()
+    ).encode()
     for name, content in packages.items():
         (output / name).write_bytes(content)
         print(f"{len(content):>11,}  {output / name}")
 
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--bin", type=pathlib.Path, action="append", required=True,
-                        help="a trioxide binary; repeat it for another architecture. This machine must be able to run the first one")
-    parser.add_argument("--output", type=pathlib.Path, required=True, help="directory to create or replace")
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument(
+        "--bin",
+        type=pathlib.Path,
+        action="append",
+        required=True,
+        help="a trioxide binary; repeat it for another architecture. This machine must be able to run the first one",
+    )
+    parser.add_argument(
+        "--output", type=pathlib.Path, required=True, help="directory to create or replace"
+    )
     arguments = parser.parse_args()
     create(arguments.bin, arguments.output)

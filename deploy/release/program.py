@@ -16,9 +16,15 @@ class Program:
     def __init__(self, path):
         self.path = pathlib.Path(path)
         self.content = self.path.read_bytes()
-        machine = struct.unpack_from("<H", self.content, 18)[0] if self.content[:4] == b"\x7fELF" else None
+        machine = (
+            struct.unpack_from("<H", self.content, 18)[0]
+            if self.content[:4] == b"\x7fELF"
+            else None
+        )
         if machine not in ARCHITECTURES:
-            raise SystemExit(f"{path} is not a Linux program for one of these architectures: x86_64, aarch64")
+            raise SystemExit(
+                f"{path} is not a Linux program for one of these architectures: x86_64, aarch64"
+            )
         # Name of the architecture in Linux and Rust, and in Debian and container images.
         self.architecture, self.debian_architecture = ARCHITECTURES[machine]
 
@@ -30,7 +36,9 @@ class Program:
 
     def run(self, *arguments):
         # The caller's settings must not appear in the generated files.
-        return subprocess.run([self.path.absolute(), *arguments], env={}, check=True, capture_output=True, timeout=60).stdout
+        return subprocess.run(
+            [self.path.absolute(), *arguments], env={}, check=True, capture_output=True, timeout=60
+        ).stdout
 
     def version(self):
         return self.run("--version").decode().split()[1]

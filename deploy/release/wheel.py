@@ -47,11 +47,17 @@ def package(program, release):
     version = release.version.replace("-rc.", "rc")
     tag = "py3-none-manylinux_{}_{}_{}".format(*program.glibc, program.architecture)
     info = f"trioxide-{version}.dist-info"
-    files = {str(path.relative_to(PACKAGE)): File.read(path) for path in sorted(PACKAGE.glob("trioxide/*")) if path.is_file()}
+    files = {
+        str(path.relative_to(PACKAGE)): File.read(path)
+        for path in sorted(PACKAGE.glob("trioxide/*"))
+        if path.is_file()
+    }
     files[f"trioxide-{version}.data/scripts/trioxide"] = File(program.content, 0o755)
     description = (PACKAGE / "README.md").read_text()
     files |= {
-        f"{info}/METADATA": File(METADATA.format(version=version, description=description).encode()),
+        f"{info}/METADATA": File(
+            METADATA.format(version=version, description=description).encode()
+        ),
         f"{info}/WHEEL": File(WHEEL.format(tag=tag).encode()),
         f"{info}/entry_points.txt": File(ENTRY_POINTS.encode()),
         f"{info}/licenses/LICENSE": File.read(ROOT / "LICENSE"),
@@ -65,6 +71,8 @@ def record(files, own_path):
     """Returns the list of all files with their hashes. The list's own entry has no hash."""
     lines = []
     for path, file in files.items():
-        digest = base64.urlsafe_b64encode(hashlib.sha256(file.content).digest()).rstrip(b"=").decode()
+        digest = (
+            base64.urlsafe_b64encode(hashlib.sha256(file.content).digest()).rstrip(b"=").decode()
+        )
         lines.append(f"{path},sha256={digest},{len(file.content)}\n")
     return "".join(lines) + f"{own_path},,\n"

@@ -20,17 +20,29 @@ def empty(client, bucket):
         found = page.get("Versions", []) + page.get("DeleteMarkers", [])
         objects = [{"Key": entry["Key"], "VersionId": entry["VersionId"]} for entry in found]
         if objects:
-            client.delete_objects(Bucket=bucket, Delete={"Objects": objects, "Quiet": True}, BypassGovernanceRetention=True)
+            client.delete_objects(
+                Bucket=bucket,
+                Delete={"Objects": objects, "Quiet": True},
+                BypassGovernanceRetention=True,
+            )
     for page in client.get_paginator("list_multipart_uploads").paginate(Bucket=bucket):
         for upload in page.get("Uploads", []):
-            client.abort_multipart_upload(Bucket=bucket, Key=upload["Key"], UploadId=upload["UploadId"])
+            client.abort_multipart_upload(
+                Bucket=bucket, Key=upload["Key"], UploadId=upload["UploadId"]
+            )
 
 
 def main():
     endpoint = sys.argv[1]
     for user in OWNERS:
-        client = boto3.client("s3", endpoint_url=endpoint, aws_access_key_id=user["access_key"], aws_secret_access_key=user["secret_key"],
-                              region_name="us-east-1", config=botocore.config.Config(s3={"addressing_style": "path"}))
+        client = boto3.client(
+            "s3",
+            endpoint_url=endpoint,
+            aws_access_key_id=user["access_key"],
+            aws_secret_access_key=user["secret_key"],
+            region_name="us-east-1",
+            config=botocore.config.Config(s3={"addressing_style": "path"}),
+        )
         for bucket in client.list_buckets()["Buckets"]:
             try:
                 empty(client, bucket["Name"])

@@ -17,16 +17,25 @@ class Expectations:
                 raise ValueError(f"entry in expected.toml has no reason: {entry}")
             for area in entry.get("areas", []):
                 if area not in names:
-                    raise ValueError(f"expected.toml names an unknown area: {area}; areas.toml lists all")
+                    raise ValueError(
+                        f"expected.toml names an unknown area: {area}; areas.toml lists all"
+                    )
 
     @classmethod
     def load(cls, folder=HERE):
-        with open(folder / "areas.toml", "rb") as areas, open(folder / "expected.toml", "rb") as expected:
+        with (
+            open(folder / "areas.toml", "rb") as areas,
+            open(folder / "expected.toml", "rb") as expected,
+        ):
             return cls(tomllib.load(areas)["area"], tomllib.load(expected)["expected"])
 
     def area(self, case):
         function = case.partition("[")[0]
-        return next(name for name, patterns in self.areas if any(fnmatch.fnmatchcase(function, pattern) for pattern in patterns))
+        return next(
+            name
+            for name, patterns in self.areas
+            if any(fnmatch.fnmatchcase(function, pattern) for pattern in patterns)
+        )
 
     def reason(self, case):
         """Returns why this case is expected to fail, or None.
@@ -35,7 +44,10 @@ class Expectations:
         """
         function = case.partition("[")[0]
         for entry in self.expected:
-            if any(name == case or fnmatch.fnmatchcase(function, name) for name in entry.get("cases", [])):
+            if any(
+                name == case or fnmatch.fnmatchcase(function, name)
+                for name in entry.get("cases", [])
+            ):
                 return entry["reason"]
         for entry in self.expected:
             if self.area(case) in entry.get("areas", []):
@@ -55,7 +67,10 @@ class Tally:
     """
 
     def __init__(self, expectations, cases):
-        self.rows = {name: {"passed": 0, "expected": 0, "failed": 0, "skipped": 0} for name, _ in expectations.areas}
+        self.rows = {
+            name: {"passed": 0, "expected": 0, "failed": 0, "skipped": 0}
+            for name, _ in expectations.areas
+        }
         self.unexpected, self.better = [], []
         named = set(expectations.names())
         for case in cases:

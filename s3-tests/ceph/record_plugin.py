@@ -23,7 +23,9 @@ class Record:
         outcome = report.outcome
         if outcome == "failed" and report.when != "call":
             outcome = "error"
-        case = self.cases.setdefault(name, {"case": name, "outcome": "passed", "seconds": 0.0, "why": ""})
+        case = self.cases.setdefault(
+            name, {"case": name, "outcome": "passed", "seconds": 0.0, "why": ""}
+        )
         case["seconds"] = round(case["seconds"] + getattr(report, "duration", 0.0), 3)
         if _order[outcome] > _order[case["outcome"]]:
             case["outcome"] = outcome

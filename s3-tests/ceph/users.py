@@ -5,30 +5,56 @@ import configparser
 import json
 
 MAIN = {
-    "user_id": "testid", "display_name": "M. Tester", "email": "tester@ceph.com",
-    "access_key": "0555b35654ad1656d804", "secret_key": "h7GhxuBLTrlhVUyxSPUKUV8r/2EI4ngqJxD7iBdBYLhwluN30JaT3Q==",
+    "user_id": "testid",
+    "display_name": "M. Tester",
+    "email": "tester@ceph.com",
+    "access_key": "0555b35654ad1656d804",
+    "secret_key": "h7GhxuBLTrlhVUyxSPUKUV8r/2EI4ngqJxD7iBdBYLhwluN30JaT3Q==",
 }
 ALT = {
-    "user_id": "56789abcdef0123456789abcdef0123456789abcdef0123456789abcdef01234", "display_name": "john.doe",
+    "user_id": "56789abcdef0123456789abcdef0123456789abcdef0123456789abcdef01234",
+    "display_name": "john.doe",
     "email": "john.doe@example.com",
-    "access_key": "NOPQRSTUVWXYZABCDEFG", "secret_key": "nopqrstuvwxyzabcdefghijklmnabcdefghijklm",
+    "access_key": "NOPQRSTUVWXYZABCDEFG",
+    "secret_key": "nopqrstuvwxyzabcdefghijklmnabcdefghijklm",
 }
 TENANT = {
-    "user_id": "testx$9876543210abcdef0123456789abcdef0123456789abcdef0123456789abcdef", "display_name": "testx$tenanteduser",
+    "user_id": "testx$9876543210abcdef0123456789abcdef0123456789abcdef0123456789abcdef",
+    "display_name": "testx$tenanteduser",
     "email": "tenanteduser@example.com",
-    "access_key": "HIJKLMNOPQRSTUVWXYZA", "secret_key": "opqrstuvwxyzabcdefghijklmnopqrstuvwxyzab",
+    "access_key": "HIJKLMNOPQRSTUVWXYZA",
+    "secret_key": "opqrstuvwxyzabcdefghijklmnopqrstuvwxyzab",
 }
 IAM = {
-    "user_id": "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef", "display_name": "youruseridhere",
+    "user_id": "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef",
+    "display_name": "youruseridhere",
     "email": "s3@example.com",
-    "access_key": "ABCDEFGHIJKLMNOPQRST", "secret_key": "abcdefghijklmnopqrstuvwxyzabcdefghijklmn",
+    "access_key": "ABCDEFGHIJKLMNOPQRST",
+    "secret_key": "abcdefghijklmnopqrstuvwxyzabcdefghijklmn",
 }
-ROOT = {"user_id": "RGW11111111111111111", "display_name": "account 1", "email": "account1@ceph.com",
-        "access_key": "AAAAAAAAAAAAAAAAAAaa", "secret_key": "a" * 40}
-ALT_ROOT = {"user_id": "RGW22222222222222222", "display_name": "account 2", "email": "account2@ceph.com",
-            "access_key": "BBBBBBBBBBBBBBBBBBbb", "secret_key": "b" * 40}
+ROOT = {
+    "user_id": "RGW11111111111111111",
+    "display_name": "account 1",
+    "email": "account1@ceph.com",
+    "access_key": "AAAAAAAAAAAAAAAAAAaa",
+    "secret_key": "a" * 40,
+}
+ALT_ROOT = {
+    "user_id": "RGW22222222222222222",
+    "display_name": "account 2",
+    "email": "account2@ceph.com",
+    "access_key": "BBBBBBBBBBBBBBBBBBbb",
+    "secret_key": "b" * 40,
+}
 
-SECTIONS = {"s3 main": MAIN, "s3 alt": ALT, "s3 tenant": TENANT, "iam": IAM, "iam root": ROOT, "iam alt root": ALT_ROOT}
+SECTIONS = {
+    "s3 main": MAIN,
+    "s3 alt": ALT,
+    "s3 tenant": TENANT,
+    "iam": IAM,
+    "iam root": ROOT,
+    "iam alt root": ALT_ROOT,
+}
 # Users that own the suite's buckets. The runner deletes these buckets.
 OWNERS = (MAIN, ALT, TENANT)
 
@@ -69,23 +95,47 @@ def identities_config():
     for user in SECTIONS.values():
         # The suite's IAM user must be an administrator, because it sets policies on the other
         # users.
-        user = user | ({"admin": True} if user is IAM else {}) | ({"volume": VOLUME} if user is TENANT else {})
-        lines += ["[[user]]"] + [f"{'id' if key == 'user_id' else key} = {json.dumps(value)}" for key, value in user.items()] + [""]
+        user = (
+            user
+            | ({"admin": True} if user is IAM else {})
+            | ({"volume": VOLUME} if user is TENANT else {})
+        )
+        lines += (
+            ["[[user]]"]
+            + [
+                f"{'id' if key == 'user_id' else key} = {json.dumps(value)}"
+                for key, value in user.items()
+            ]
+            + [""]
+        )
     return "\n".join(lines)
 
 
 def with_setting(config, section, setting):
     """Adds a line to a section of the TOML text, and the section itself if it is missing."""
     head = f"[{section}]\n"
-    return config.replace(head, f"{head}{setting}\n", 1) if head in config else f"{config}\n{head}{setting}\n"
+    return (
+        config.replace(head, f"{head}{setting}\n", 1)
+        if head in config
+        else f"{config}\n{head}{setting}\n"
+    )
 
 
 def suite_config(host, port, lc_day=None, storage_classes=()):
     """Returns the suite's own configuration. The suite finds the file through the variable
     S3TEST_CONF."""
     config = configparser.RawConfigParser()
-    config["DEFAULT"] = {"host": host, "port": str(port), "is_secure": "False", "ssl_verify": "False"}
-    config["fixtures"] = {"bucket prefix": "trioxide-{random}-", "iam name prefix": "s3-tests-", "iam path prefix": "/s3-tests/"}
+    config["DEFAULT"] = {
+        "host": host,
+        "port": str(port),
+        "is_secure": "False",
+        "ssl_verify": "False",
+    }
+    config["fixtures"] = {
+        "bucket prefix": "trioxide-{random}-",
+        "iam name prefix": "s3-tests-",
+        "iam path prefix": "/s3-tests/",
+    }
     for section, user in SECTIONS.items():
         config[section] = dict(user)
     # The server accepts only this location for a bucket.

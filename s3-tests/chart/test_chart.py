@@ -21,30 +21,68 @@ KUBERNETES = "1.37"
 # Custom resources of other projects, for which Kubernetes has no schemas.
 FOREIGN = {"Certificate", "PrometheusRule", "ServiceMonitor"}
 
-pytestmark = pytest.mark.skipif(not shutil.which("helm"), reason="helm is missing; see https://helm.sh/docs/intro/install")
+pytestmark = pytest.mark.skipif(
+    not shutil.which("helm"), reason="helm is missing; see https://helm.sh/docs/intro/install"
+)
 
 EVERYTHING = {
     "buckets": [{"name": "photos", "owner": "app", "access": "public-read"}],
-    "accounts": [{"id": "app", "accessKey": "APPACCESSKEY00000001", "secretKeyFrom": {"name": "app-keys", "key": "secret-key"}}],
+    "accounts": [
+        {
+            "id": "app",
+            "accessKey": "APPACCESSKEY00000001",
+            "secretKeyFrom": {"name": "app-keys", "key": "secret-key"},
+        }
+    ],
     "iam": {
-        "policies": [{"account": "app", "name": "reads", "document": {"Version": "2012-10-17", "Statement": [
-            {"Effect": "Allow", "Action": "s3:Get*", "Resource": "arn:aws:s3:::photos/*"}]}}],
+        "policies": [
+            {
+                "account": "app",
+                "name": "reads",
+                "document": {
+                    "Version": "2012-10-17",
+                    "Statement": [
+                        {
+                            "Effect": "Allow",
+                            "Action": "s3:Get*",
+                            "Resource": "arn:aws:s3:::photos/*",
+                        }
+                    ],
+                },
+            }
+        ],
         "groups": [{"account": "app", "name": "staff", "policies": ["reads"]}],
-        "users": [{"account": "app", "name": "carol", "groups": ["staff"], "accessKey": "CAROLACCESSKEY000001",
-                   "secretKeyFrom": {"name": "carol-keys", "key": "secret-key"}}],
+        "users": [
+            {
+                "account": "app",
+                "name": "carol",
+                "groups": ["staff"],
+                "accessKey": "CAROLACCESSKEY000001",
+                "secretKeyFrom": {"name": "carol-keys", "key": "secret-key"},
+            }
+        ],
     },
     "config": '[gateway]\ndomains = ["s3.example.com"]\n',
     "tls": {"enabled": True, "dnsNames": ["s3.example.com"]},
-    "ingress": {"enabled": True, "className": "nginx", "hosts": ["s3.example.com"], "tlsSecretName": "s3-tls"},
+    "ingress": {
+        "enabled": True,
+        "className": "nginx",
+        "hosts": ["s3.example.com"],
+        "tlsSecretName": "s3-tls",
+    },
     "datanode": {"zones": ["a", "b", "c"], "replicas": 2},
-    "monitoring": {name: {"enabled": True} for name in ("serviceMonitor", "prometheusRule", "dashboards")},
+    "monitoring": {
+        name: {"enabled": True} for name in ("serviceMonitor", "prometheusRule", "dashboards")
+    },
     "antiAffinity": "required",
 }
 
 
 def helm(*words, values=None, check=True):
     text = json.dumps(values or {})
-    done = subprocess.run(["helm", *words, "--values", "-"], input=text, capture_output=True, text=True, timeout=120)
+    done = subprocess.run(
+        ["helm", *words, "--values", "-"], input=text, capture_output=True, text=True, timeout=120
+    )
     assert not check or done.returncode == 0, done.stderr
     return done
 
@@ -56,7 +94,9 @@ def render(values=None):
     return {(found["kind"], found["metadata"]["name"]): found for found in objects}
 
 
-@pytest.mark.parametrize("values", [{}, EVERYTHING, {"mode": "single"}], ids=["defaults", "everything", "single"])
+@pytest.mark.parametrize(
+    "values", [{}, EVERYTHING, {"mode": "single"}], ids=["defaults", "everything", "single"]
+)
 def test_the_chart_has_no_mistakes(values):
     helm("lint", "--strict", CHART, values=values)
     objects = render(values)
@@ -67,7 +107,11 @@ def test_the_chart_has_no_mistakes(values):
 
 
 def test_unknown_and_invalid_values_are_refused():
-    for values, told in [({"buckts": []}, "buckts"), ({"om": {"replicas": 2}}, "replicas"), ({"mode": "three"}, "mode")]:
+    for values, told in [
+        ({"buckts": []}, "buckts"),
+        ({"om": {"replicas": 2}}, "replicas"),
+        ({"mode": "three"}, "mode"),
+    ]:
         refused = helm("template", "trioxide", CHART, values=values, check=False)
         assert refused.returncode != 0 and told in refused.stderr, refused.stderr
 
@@ -85,19 +129,30 @@ def test_the_members_of_a_cluster_are_the_pods():
         found = objects["StatefulSet", f"trioxide-{role}"]["spec"]
         assert ("Service", found["serviceName"]) in objects
         pods = [f"trioxide-{role}-{index}" for index in range(found["replicas"])]
-        assert config[role]["nodes"] == {pod: f"{pod}.{found['serviceName']}.store.svc:{port}" for pod in pods}
+        assert config[role]["nodes"] == {
+            pod: f"{pod}.{found['serviceName']}.store.svc:{port}" for pod in pods
+        }
     for zone in "abc":
         found = objects["StatefulSet", f"trioxide-datanode-{zone}"]["spec"]
         assert found["replicas"] == 2
-        env = {entry["name"]: entry.get("value") for entry in found["template"]["spec"]["containers"][0]["env"]}
+        env = {
+            entry["name"]: entry.get("value")
+            for entry in found["template"]["spec"]["containers"][0]["env"]
+        }
         assert env["TRIOXIDE_DATANODE_RACK"] == f"/{zone}"
-        assert found["selector"]["matchLabels"].items() <= found["template"]["metadata"]["labels"].items()
+        assert (
+            found["selector"]["matchLabels"].items()
+            <= found["template"]["metadata"]["labels"].items()
+        )
 
 
 def selected(objects, selector):
     """Returns the names of the workloads whose pods match a selector."""
-    pods = {name: found["spec"]["template"]["metadata"]["labels"] for (kind, name), found in objects.items()
-            if kind in ("StatefulSet", "Deployment")}
+    pods = {
+        name: found["spec"]["template"]["metadata"]["labels"]
+        for (kind, name), found in objects.items()
+        if kind in ("StatefulSet", "Deployment")
+    }
     return {name for name, labels in pods.items() if selector.items() <= labels.items()}
 
 
@@ -107,7 +162,10 @@ def test_kubernetes_never_stops_datanodes_of_two_zones_at_once(zones, replicas):
     objects = render({"datanode": {"zones": zones, "replicas": replicas}})
     budget = objects["PodDisruptionBudget", "trioxide-datanode"]["spec"]
     sets = {f"trioxide-datanode-{zone}" for zone in zones} or {"trioxide-datanode"}
-    assert budget["maxUnavailable"] == 1 and selected(objects, budget["selector"]["matchLabels"]) == sets
+    assert (
+        budget["maxUnavailable"] == 1
+        and selected(objects, budget["selector"]["matchLabels"]) == sets
+    )
     # Kubernetes would update the StatefulSets of all zones at the same time. With `OnDelete`, it
     # updates a pod only after an administrator has deleted it.
     strategies = [objects["StatefulSet", name]["spec"].get("updateStrategy") for name in sets]
@@ -132,8 +190,14 @@ def test_the_service_has_the_ports_of_s3_and_of_the_console(mode):
 def test_declared_users_get_their_secrets_from_the_environment():
     objects = render(EVERYTHING)
     config = tomllib.loads(objects["ConfigMap", "trioxide"]["data"]["trioxide.toml"])
-    assert json.loads(config["iam"]["policy"][0]["document"]) == EVERYTHING["iam"]["policies"][0]["document"]
-    assert config["gateway"]["domains"] == ["s3.example.com"] and config["bucket"][0]["access"] == "public-read"
+    assert (
+        json.loads(config["iam"]["policy"][0]["document"])
+        == EVERYTHING["iam"]["policies"][0]["document"]
+    )
+    assert (
+        config["gateway"]["domains"] == ["s3.example.com"]
+        and config["bucket"][0]["access"] == "public-read"
+    )
     named = {config["user"][0]["secret_key_env"], config["iam"]["user"][0]["secret_key_env"]}
     for name, container in containers(objects):
         known = {entry["name"] for entry in container["env"]}
@@ -151,13 +215,25 @@ def test_the_generated_secrets_are_valid():
 
 def test_cert_manager_can_create_the_certificate():
     issuer = {"name": "letsencrypt", "kind": "ClusterIssuer"}
-    objects = render({"tls": {"enabled": True, "certManager": {"enabled": True, "issuerRef": issuer}}})
+    objects = render(
+        {"tls": {"enabled": True, "certManager": {"enabled": True, "issuerRef": issuer}}}
+    )
     certificate = objects["Certificate", "trioxide"]["spec"]
     assert certificate["issuerRef"] == issuer and "trioxide.store.svc" in certificate["dnsNames"]
-    public = render({"tls": {"enabled": True, "dnsNames": ["s3.example.com"], "certManager": {"enabled": True, "issuerRef": issuer}}})
+    public = render(
+        {
+            "tls": {
+                "enabled": True,
+                "dnsNames": ["s3.example.com"],
+                "certManager": {"enabled": True, "issuerRef": issuer},
+            }
+        }
+    )
     assert public["Certificate", "trioxide"]["spec"]["dnsNames"] == ["s3.example.com"]
     pod = objects["Deployment", "trioxide-gateway"]["spec"]["template"]["spec"]
-    assert certificate["secretName"] in [volume.get("secret", {}).get("secretName") for volume in pod["volumes"]]
+    assert certificate["secretName"] in [
+        volume.get("secret", {}).get("secretName") for volume in pod["volumes"]
+    ]
 
 
 def test_the_alerts_are_those_of_deploy_monitoring():

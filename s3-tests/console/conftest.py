@@ -13,7 +13,10 @@ from harness.server import ALICE, ROOT, ROOT_KEYS, Server, free_port
 from harness.tools import is_missing
 
 if is_missing("chromium"):
-    pytest.exit("The tests of the web console are SKIPPED, because chromium is missing (Debian: apt install chromium)", returncode=0)
+    pytest.exit(
+        "The tests of the web console are SKIPPED, because chromium is missing (Debian: apt install chromium)",
+        returncode=0,
+    )
 
 from playwright.sync_api import expect, sync_playwright  # noqa: E402
 
@@ -66,10 +69,18 @@ def role(server, provider):
     """The role that the provider's users assume in the console."""
     iam = boto(server.endpoint, (ALICE.access_key, ALICE.secret_key), service="iam")
     arn = iam.create_open_id_connect_provider(
-        Url=provider.url, ClientIDList=[Provider.CLIENT], ThumbprintList=["a" * 40])["OpenIDConnectProviderArn"]
-    trust = {"Effect": "Allow", "Principal": {"Federated": arn}, "Action": "sts:AssumeRoleWithWebIdentity",
-             "Condition": {"StringEquals": {f"{provider.url.removeprefix('http://')}:sub": "ada"}}}
-    iam.create_role(RoleName="web", AssumeRolePolicyDocument=json.dumps({"Version": "2012-10-17", "Statement": [trust]}))
+        Url=provider.url, ClientIDList=[Provider.CLIENT], ThumbprintList=["a" * 40]
+    )["OpenIDConnectProviderArn"]
+    trust = {
+        "Effect": "Allow",
+        "Principal": {"Federated": arn},
+        "Action": "sts:AssumeRoleWithWebIdentity",
+        "Condition": {"StringEquals": {f"{provider.url.removeprefix('http://')}:sub": "ada"}},
+    }
+    iam.create_role(
+        RoleName="web",
+        AssumeRolePolicyDocument=json.dumps({"Version": "2012-10-17", "Statement": [trust]}),
+    )
     iam.attach_role_policy(RoleName="web", PolicyArn="arn:aws:iam::aws:policy/AmazonS3FullAccess")
 
 
@@ -95,12 +106,19 @@ def open_page(server, browser):
             problems.append(message.text)
 
     def make(width=1440, height=900, **options):
-        context = browser.new_context(viewport={"width": width, "height": height}, base_url=server.console, **options)
+        context = browser.new_context(
+            viewport={"width": width, "height": height}, base_url=server.console, **options
+        )
         context.set_default_timeout(30_000)
         contexts.append(context)
-        for name, kind in {"console.js": "text/javascript", "console.css": "text/css"}.items() if BUILD else ():
+        for name, kind in (
+            {"console.js": "text/javascript", "console.css": "text/css"}.items() if BUILD else ()
+        ):
             body = gzip.decompress((pathlib.Path(BUILD) / f"{name}.gz").read_bytes())
-            context.route(f"**/_console/{name}", lambda route, *, body=body, kind=kind: route.fulfill(body=body, content_type=kind))
+            context.route(
+                f"**/_console/{name}",
+                lambda route, *, body=body, kind=kind: route.fulfill(body=body, content_type=kind),
+            )
         page = context.new_page()
         page.on("console", note)
         page.on("pageerror", lambda error: problems.append(str(error)))

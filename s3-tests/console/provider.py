@@ -19,12 +19,17 @@ class Provider(Issuer):
     def __init__(self):
         self.codes = {}
         # Load an existing key, because generating one takes half a minute on a busy machine.
-        super().__init__(rsa.PrivateKey.load_pkcs1(pathlib.Path(__file__).with_name("provider.key").read_bytes()))
+        super().__init__(
+            rsa.PrivateKey.load_pkcs1(pathlib.Path(__file__).with_name("provider.key").read_bytes())
+        )
 
     def document(self, path):
         found = super().document(path)
         if found and "jwks_uri" in found:
-            return found | {"authorization_endpoint": f"{self.url}/authorize", "token_endpoint": f"{self.url}/token"}
+            return found | {
+                "authorization_endpoint": f"{self.url}/authorize",
+                "token_endpoint": f"{self.url}/token",
+            }
         return found
 
     def handler(self):
@@ -36,20 +41,37 @@ class Provider(Issuer):
                 if url.path != "/realm/authorize":
                     return super().do_GET()
                 asked = {name: values[0] for name, values in parse_qs(url.query).items()}
-                assert asked["code_challenge_method"] == "S256" and asked["client_id"] == provider.CLIENT
+                assert (
+                    asked["code_challenge_method"] == "S256"
+                    and asked["client_id"] == provider.CLIENT
+                )
                 code = f"code-{len(provider.codes)}"
                 provider.codes[code] = asked["code_challenge"]
                 self.send_response(302)
-                self.send_header("location", f"{asked['redirect_uri']}?{urlencode({'code': code, 'state': asked['state']})}")
+                self.send_header(
+                    "location",
+                    f"{asked['redirect_uri']}?{urlencode({'code': code, 'state': asked['state']})}",
+                )
                 self.end_headers()
 
             def do_POST(self):
-                form = {name: values[0] for name, values in
-                        parse_qs(self.rfile.read(int(self.headers["content-length"])).decode()).items()}
+                form = {
+                    name: values[0]
+                    for name, values in parse_qs(
+                        self.rfile.read(int(self.headers["content-length"])).decode()
+                    ).items()
+                }
                 digest = hashlib.sha256(form["code_verifier"].encode()).digest()
                 # Each code works once, and only for the browser that has the verifier.
-                is_right = provider.codes.pop(form["code"], None) == base64.urlsafe_b64encode(digest).rstrip(b"=").decode()
-                answer = {"id_token": provider.token()} if is_right else {"error_description": "wrong code"}
+                is_right = (
+                    provider.codes.pop(form["code"], None)
+                    == base64.urlsafe_b64encode(digest).rstrip(b"=").decode()
+                )
+                answer = (
+                    {"id_token": provider.token()}
+                    if is_right
+                    else {"error_description": "wrong code"}
+                )
                 self.send_response(200 if is_right else 400)
                 self.end_headers()
                 self.wfile.write(json.dumps(answer).encode())

@@ -101,7 +101,10 @@ def test_a_hundred_files_are_uploaded_shared_deleted_and_restored(page, root):
     page.get_by_role("button", name="photo-007.txt", exact=True).first.click()
     page.get_by_role("dialog").get_by_role("button", name="Restore").click()
     expect(page.get_by_text("Restored photo-007.txt.")).to_be_visible()
-    assert root.get_object(Bucket="holiday", Key="photo-007.txt")["Body"].read() == b"This is photo-007.txt."
+    assert (
+        root.get_object(Bucket="holiday", Key="photo-007.txt")["Body"].read()
+        == b"This is photo-007.txt."
+    )
 
     with page.expect_download() as download:
         page.get_by_role("dialog").get_by_role("button", name="Download").first.click()
@@ -120,7 +123,9 @@ def test_a_large_file_is_uploaded_in_parts(page, root, tmp_path):
     with page.expect_file_chooser() as chooser:
         page.get_by_role("button", name="Upload", exact=True).click()
     chooser.value.set_files(tmp_path / "film.bin")
-    expect(page.get_by_role("status")).to_contain_text(re.compile(r"[1-9][\d.]* [MG]iB of 1\.0 GiB"))
+    expect(page.get_by_role("status")).to_contain_text(
+        re.compile(r"[1-9][\d.]* [MG]iB of 1\.0 GiB")
+    )
     expect(page.get_by_role("status")).to_contain_text("1 file uploaded", timeout=150_000)
     found = root.head_object(Bucket="films", Key="film.bin", PartNumber=1)
     assert (found["PartsCount"], found["ContentLength"]) == (64, 16 << 20)
@@ -130,7 +135,11 @@ def test_a_large_file_is_uploaded_in_parts(page, root, tmp_path):
 def test_a_listing_loads_one_page_at_a_time(page, root):
     root.create_bucket(Bucket="many")
     with ThreadPoolExecutor(16) as pool:
-        list(pool.map(lambda number: root.put_object(Bucket="many", Key=f"logs/{number:04}"), range(450)))
+        list(
+            pool.map(
+                lambda number: root.put_object(Bucket="many", Key=f"logs/{number:04}"), range(450)
+            )
+        )
     page.goto("/_console/#/buckets/many")
     page.get_by_role("link", name="logs/").click()
     rows = page.get_by_role("table", name="Objects").locator("tbody tr")
@@ -157,23 +166,42 @@ def test_a_legal_hold_can_be_turned_off_and_on_again(page, root):
         dialog.get_by_label("Legal hold").click(force=True)
         with page.expect_response(re.compile("legal-hold")):
             dialog.get_by_role("button", name="Save").click()
-        assert root.get_object_legal_hold(Bucket="contracts", Key="lease.txt")["LegalHold"] == {"Status": status}
+        assert root.get_object_legal_hold(Bucket="contracts", Key="lease.txt")["LegalHold"] == {
+            "Status": status
+        }
 
 
 def test_saved_notifications_keep_rules_for_topics_and_functions(page, root):
     root.create_bucket(Bucket="inbox")
-    topic = {"Id": "t", "TopicArn": "arn:trioxide:sns::audit:webhook", "Events": ["s3:ObjectTagging:*"]}
-    function = {"Id": "f", "LambdaFunctionArn": "arn:trioxide:lambda::audit:webhook", "Events": ["s3:ObjectRemoved:*"]}
-    root.put_bucket_notification_configuration(Bucket="inbox", NotificationConfiguration={
-        "TopicConfigurations": [topic], "LambdaFunctionConfigurations": [function]})
+    topic = {
+        "Id": "t",
+        "TopicArn": "arn:trioxide:sns::audit:webhook",
+        "Events": ["s3:ObjectTagging:*"],
+    }
+    function = {
+        "Id": "f",
+        "LambdaFunctionArn": "arn:trioxide:lambda::audit:webhook",
+        "Events": ["s3:ObjectRemoved:*"],
+    }
+    root.put_bucket_notification_configuration(
+        Bucket="inbox",
+        NotificationConfiguration={
+            "TopicConfigurations": [topic],
+            "LambdaFunctionConfigurations": [function],
+        },
+    )
     page.goto("/_console/#/buckets/inbox/settings/notifications")
     page.get_by_role("button", name="Add rule").click()
     page.get_by_role("textbox", name="Webhook").fill("audit")
     page.get_by_role("button", name="Save rules").click()
     expect(page.get_by_text("Saved the rules.")).to_be_visible()
     found = root.get_bucket_notification_configuration(Bucket="inbox")
-    assert found["TopicConfigurations"] == [topic] and found["LambdaFunctionConfigurations"] == [function]
-    assert [rule["QueueArn"] for rule in found["QueueConfigurations"]] == ["arn:trioxide:sqs::audit:webhook"]
+    assert found["TopicConfigurations"] == [topic] and found["LambdaFunctionConfigurations"] == [
+        function
+    ]
+    assert [rule["QueueArn"] for rule in found["QueueConfigurations"]] == [
+        "arn:trioxide:sqs::audit:webhook"
+    ]
 
 
 def test_a_user_gets_a_policy_and_its_refusal_is_explained(page, open_page, root):
@@ -186,7 +214,10 @@ def test_a_user_gets_a_policy_and_its_refusal_is_explained(page, open_page, root
     page.get_by_role("option", name="AmazonS3ReadOnlyAccess").click()
     dialog.get_by_role("textbox", name="Name").click()
     dialog.get_by_role("button", name="Create user").click()
-    keys = [dialog.get_by_label(label, exact=True).input_value() for label in ("Access key", "Secret key")]
+    keys = [
+        dialog.get_by_label(label, exact=True).input_value()
+        for label in ("Access key", "Secret key")
+    ]
 
     carols = sign_in(open_page(), keys)
     expect(carols.get_by_role("link", name="Cluster")).to_have_count(0)
@@ -199,7 +230,9 @@ def test_a_user_gets_a_policy_and_its_refusal_is_explained(page, open_page, root
     page.goto("/_console/#/refusals")
     page.get_by_label("Request id").fill(request_id)
     page.get_by_role("button", name="Explain").click()
-    expect(page.get_by_test_id("reason")).to_contain_text("s3:PutObject: no identity policy allows it")
+    expect(page.get_by_test_id("reason")).to_contain_text(
+        "s3:PutObject: no identity policy allows it"
+    )
     expect(page.get_by_text('"Action": "s3:PutObject"')).to_be_visible()
     page.screenshot(path=SCREENSHOTS / "refusal-policy.png")
 
@@ -219,9 +252,18 @@ def test_a_role_is_created_and_edited(page, server):
     created = iam.get_role(RoleName="nightly")["Role"]
     account = created["Arn"].split(":")[4]
     assert created["AssumeRolePolicyDocument"]["Statement"] == [
-        {"Effect": "Allow", "Principal": {"AWS": f"arn:aws:iam::{account}:root"}, "Action": "sts:AssumeRole"}]
+        {
+            "Effect": "Allow",
+            "Principal": {"AWS": f"arn:aws:iam::{account}:root"},
+            "Action": "sts:AssumeRole",
+        }
+    ]
 
-    trust = {"Effect": "Allow", "Principal": {"AWS": f"arn:aws:iam::{ALICE.account}:root"}, "Action": "sts:AssumeRole"}
+    trust = {
+        "Effect": "Allow",
+        "Principal": {"AWS": f"arn:aws:iam::{ALICE.account}:root"},
+        "Action": "sts:AssumeRole",
+    }
     editor = page.get_by_role("textbox", name="Policy", exact=True)
     editor.fill(json.dumps({"Version": "2012-10-17", "Statement": trust | {"Resource": "*"}}))
     expect(page.get_by_text('Remove "Resource"')).to_be_visible()
@@ -232,7 +274,10 @@ def test_a_role_is_created_and_edited(page, server):
     page.get_by_role("option", name="12 hours").click()
     expect(page.get_by_text("Saved the session duration.")).to_be_visible()
     edited = iam.get_role(RoleName="nightly")["Role"]
-    assert (edited["AssumeRolePolicyDocument"]["Statement"], edited["MaxSessionDuration"]) == (trust, 12 * 3600)
+    assert (edited["AssumeRolePolicyDocument"]["Statement"], edited["MaxSessionDuration"]) == (
+        trust,
+        12 * 3600,
+    )
 
 
 def test_the_quota_of_a_volume_limits_its_buckets(page, server):
@@ -242,7 +287,10 @@ def test_the_quota_of_a_volume_limits_its_buckets(page, server):
     dialog.get_by_role("textbox", name="Id").fill("tenant")
     dialog.get_by_role("textbox", name="Volume").fill("tenant")
     dialog.get_by_role("button", name="Create account").click()
-    keys = [dialog.get_by_label(label, exact=True).input_value() for label in ("Access key", "Secret key")]
+    keys = [
+        dialog.get_by_label(label, exact=True).input_value()
+        for label in ("Access key", "Secret key")
+    ]
     dialog.get_by_role("button", name="Done").click()
 
     page.get_by_role("button", name="Set the quota of tenant").click()
@@ -275,21 +323,28 @@ def test_the_statement_that_refused_a_request_is_shown(page, root, server):
     alice = Signer(ALICE.access_key, ALICE.secret_key)
     answer = exchange(server.endpoint, alice.sign(Request("GET", "/vault"), server.endpoint))
     page.goto(f"/_console/#/refusals?id={answer.header('x-amz-request-id')}")
-    expect(page.get_by_test_id("reason")).to_contain_text("explicitly denied by statement 1 (OnlyTls)")
+    expect(page.get_by_test_id("reason")).to_contain_text(
+        "explicitly denied by statement 1 (OnlyTls)"
+    )
     expect(page.get_by_text('"aws:SecureTransport": "false"')).to_be_visible()
 
 
 def test_a_changed_host_is_found(page, server):
     """The most common cause of signature mismatches is a proxy that replaces the Host header."""
     request = Signer(*ROOT_KEYS).sign(Request("GET", "/photos"), "http://s3.example.com")
-    request.set("host", server.endpoint.removeprefix("http://")).set("x-forwarded-host", "s3.example.com")
+    request.set("host", server.endpoint.removeprefix("http://")).set(
+        "x-forwarded-host", "s3.example.com"
+    )
     answer = exchange(server.endpoint, request)
     page.goto(f"/_console/#/refusals?id={answer.header('x-amz-request-id')}")
-    expect(page.get_by_test_id("reason")).to_contain_text("The signature is correct for the host s3.example.com")
+    expect(page.get_by_test_id("reason")).to_contain_text(
+        "The signature is correct for the host s3.example.com"
+    )
     arrived = page.get_by_role("table", name="Canonical request")
     expect(arrived).to_contain_text(server.endpoint.removeprefix("http://"))
     hash_of_nothing = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
     page.get_by_label("The canonical request that your client signed").fill(
-        f"GET\n/photos\n\nhost:s3.example.com\nx-amz-content-sha256:{hash_of_nothing}\n\nhost\n{hash_of_nothing}")
+        f"GET\n/photos\n\nhost:s3.example.com\nx-amz-content-sha256:{hash_of_nothing}\n\nhost\n{hash_of_nothing}"
+    )
     expect(page.get_by_text("A proxy changed the Host header.")).to_be_visible()
     page.screenshot(path=SCREENSHOTS / "refusal-signature.png", full_page=True)

@@ -47,12 +47,26 @@ PAGES = {
 
 def png(width, height):
     """Returns an image with a gradient."""
+
     def chunk(kind, data):
-        return struct.pack(">I", len(data)) + kind + data + struct.pack(">I", zlib.crc32(kind + data))
-    rows = b"".join(b"\0" + b"".join(bytes((40 + 150 * y // height, 90 + 120 * x // width, 190)) for x in range(width))
-                    for y in range(height))
+        return (
+            struct.pack(">I", len(data)) + kind + data + struct.pack(">I", zlib.crc32(kind + data))
+        )
+
+    rows = b"".join(
+        b"\0"
+        + b"".join(
+            bytes((40 + 150 * y // height, 90 + 120 * x // width, 190)) for x in range(width)
+        )
+        for y in range(height)
+    )
     head = struct.pack(">IIBBBBB", width, height, 8, 2, 0, 0, 0)
-    return b"\x89PNG\r\n\x1a\n" + chunk(b"IHDR", head) + chunk(b"IDAT", zlib.compress(rows)) + chunk(b"IEND", b"")
+    return (
+        b"\x89PNG\r\n\x1a\n"
+        + chunk(b"IHDR", head)
+        + chunk(b"IDAT", zlib.compress(rows))
+        + chunk(b"IEND", b"")
+    )
 
 
 @pytest.fixture(scope="module")
@@ -67,28 +81,75 @@ def content(server, root):
     # Object lock also enables versioning.
     root.create_bucket(Bucket="photos", ObjectLockEnabledForBucket=True)
     for _ in range(2):
-        root.put_object(Bucket="photos", Key="sunrise.png", Body=png(480, 270), ContentType="image/png")
-    for key in ("2025/june.txt", "2026/july.txt", "notes.txt", "a-rather-long-name-of-a-report-for-the-third-quarter.csv"):
+        root.put_object(
+            Bucket="photos", Key="sunrise.png", Body=png(480, 270), ContentType="image/png"
+        )
+    for key in (
+        "2025/june.txt",
+        "2026/july.txt",
+        "notes.txt",
+        "a-rather-long-name-of-a-report-for-the-third-quarter.csv",
+    ):
         root.put_object(Bucket="photos", Key=key, Body=b"day,visitors\n1,17\n" * 9000)
     root.delete_object(Bucket="photos", Key="notes.txt")
-    root.put_object_tagging(Bucket="photos", Key="sunrise.png", Tagging={"TagSet": [{"Key": "place", "Value": "harbor"}]})
-    root.put_object_retention(Bucket="photos", Key="sunrise.png",
-                              Retention={"Mode": "GOVERNANCE", "RetainUntilDate": datetime(2040, 1, 1)})
-    root.put_bucket_lifecycle_configuration(Bucket="photos", LifecycleConfiguration={"Rules": [
-        {"ID": "old versions", "Status": "Enabled", "Filter": {"Prefix": ""}, "NoncurrentVersionExpiration": {"NoncurrentDays": 30}}]})
-    root.put_bucket_cors(Bucket="photos", CORSConfiguration={"CORSRules": [
-        {"AllowedOrigins": ["https://app.example.com"], "AllowedMethods": ["GET", "PUT"], "AllowedHeaders": ["*"]}]})
+    root.put_object_tagging(
+        Bucket="photos",
+        Key="sunrise.png",
+        Tagging={"TagSet": [{"Key": "place", "Value": "harbor"}]},
+    )
+    root.put_object_retention(
+        Bucket="photos",
+        Key="sunrise.png",
+        Retention={"Mode": "GOVERNANCE", "RetainUntilDate": datetime(2040, 1, 1)},
+    )
+    root.put_bucket_lifecycle_configuration(
+        Bucket="photos",
+        LifecycleConfiguration={
+            "Rules": [
+                {
+                    "ID": "old versions",
+                    "Status": "Enabled",
+                    "Filter": {"Prefix": ""},
+                    "NoncurrentVersionExpiration": {"NoncurrentDays": 30},
+                }
+            ]
+        },
+    )
+    root.put_bucket_cors(
+        Bucket="photos",
+        CORSConfiguration={
+            "CORSRules": [
+                {
+                    "AllowedOrigins": ["https://app.example.com"],
+                    "AllowedMethods": ["GET", "PUT"],
+                    "AllowedHeaders": ["*"],
+                }
+            ]
+        },
+    )
     iam.create_group(GroupName="editors")
     for user in ("dana", "eli"):
         iam.create_user(UserName=user)
         iam.add_user_to_group(GroupName="editors", UserName=user)
-    iam.attach_user_policy(UserName="dana", PolicyArn="arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess")
-    policy = iam.create_policy(PolicyName="writes-backups", PolicyDocument=document(
-        Effect="Allow", Action=["s3:GetObject", "s3:PutObject"], Resource="arn:aws:s3:::backups/*"))["Policy"]["Arn"]
+    iam.attach_user_policy(
+        UserName="dana", PolicyArn="arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess"
+    )
+    policy = iam.create_policy(
+        PolicyName="writes-backups",
+        PolicyDocument=document(
+            Effect="Allow",
+            Action=["s3:GetObject", "s3:PutObject"],
+            Resource="arn:aws:s3:::backups/*",
+        ),
+    )["Policy"]["Arn"]
     iam.attach_group_policy(GroupName="editors", PolicyArn=policy)
     dana = iam.get_user(UserName="dana")["User"]["Arn"]
-    iam.create_role(RoleName="backup", AssumeRolePolicyDocument=document(
-        Effect="Allow", Principal={"AWS": dana}, Action="sts:AssumeRole"))
+    iam.create_role(
+        RoleName="backup",
+        AssumeRolePolicyDocument=document(
+            Effect="Allow", Principal={"AWS": dana}, Action="sts:AssumeRole"
+        ),
+    )
     iam.attach_role_policy(RoleName="backup", PolicyArn=policy)
     key = iam.create_access_key(UserName="dana")["AccessKey"]
     denied = refused_request(server, (key["AccessKeyId"], key["SecretAccessKey"]))
@@ -136,7 +197,9 @@ def prepare(page, name, root):
             page.wait_for_timeout(50 + 5 * abs(30 - number))
 
 
-@pytest.mark.parametrize("width,height,scheme", [(1440, 900, "light"), (390, 844, "light"), (1440, 900, "dark")])
+@pytest.mark.parametrize(
+    "width,height,scheme", [(1440, 900, "light"), (390, 844, "light"), (1440, 900, "dark")]
+)
 def test_every_page_fits(open_page, content, root, width, height, scheme):
     SCREENSHOTS.mkdir(parents=True, exist_ok=True)
     page = open_page(width, height, color_scheme=scheme)
@@ -153,7 +216,9 @@ def test_every_page_fits(open_page, content, root, width, height, scheme):
         page.wait_for_timeout(400)
         has_dialog = page.get_by_role("dialog").count() > 0
         page.screenshot(path=SCREENSHOTS / f"{name}-{width}-{scheme}.png", full_page=not has_dialog)
-        assert page.evaluate("document.documentElement.scrollWidth <= innerWidth"), f"{name} is too wide"
+        assert page.evaluate("document.documentElement.scrollWidth <= innerWidth"), (
+            f"{name} is too wide"
+        )
         # Close dialogs, which would cover the next page.
         page.keyboard.press("Escape")
         expect(page.get_by_role("dialog")).to_have_count(0)

@@ -26,8 +26,11 @@ def ask(server, path, method="GET", **headers):
 def test_a_page_in_a_bucket_runs_no_scripts_in_the_origin_of_the_console(page, root, open_page):
     root.create_bucket(Bucket="attack")
     root.put_object(Bucket="attack", Key="page.html", Body=ATTACK, ContentType="text/html")
-    root.put_bucket_policy(Bucket="attack", Policy="""{"Version": "2012-10-17", "Statement": {
-        "Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::attack/*"}}""")
+    root.put_bucket_policy(
+        Bucket="attack",
+        Policy="""{"Version": "2012-10-17", "Statement": {
+        "Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::attack/*"}}""",
+    )
     visited = page.context.new_page()
     visited.goto("/attack/page.html")
     expect(visited.get_by_text("Hello")).to_be_visible()
@@ -46,11 +49,21 @@ def test_the_page_has_a_strict_policy_with_a_new_nonce_each_time(server):
     for answer, policy in zip(found, policies):
         nonce = re.search("script-src 'nonce-([0-9a-f]{32})'", policy)[1]
         assert f'nonce="{nonce}"'.encode() in answer.body and b"__NONCE__" not in answer.body
-        assert "default-src 'none'" in policy and "frame-ancestors 'none'" in policy and "unsafe" not in policy
+        assert (
+            "default-src 'none'" in policy
+            and "frame-ancestors 'none'" in policy
+            and "unsafe" not in policy
+        )
 
 
 def test_other_responses_forbid_scripts(server):
-    for path in ("/", "/attack/missing", "/_console/api/admin/v1/status", "/_console/config", "/_console/console.js"):
+    for path in (
+        "/",
+        "/attack/missing",
+        "/_console/api/admin/v1/status",
+        "/_console/config",
+        "/_console/console.js",
+    ):
         answer = ask(server, path)
         assert answer.header("content-security-policy") == "sandbox", path
         assert answer.header("x-content-type-options") == "nosniff", path
@@ -64,7 +77,9 @@ def test_only_known_host_names_reach_the_console(server):
     assert ask(server, "/_console/", host="localhost").status == 200
 
 
-@pytest.mark.parametrize("path", ["/metrics", "/admin/v1/status", "/serviceList", "/secret", "/admin/v1/accounts"])
+@pytest.mark.parametrize(
+    "path", ["/metrics", "/admin/v1/status", "/serviceList", "/secret", "/admin/v1/accounts"]
+)
 def test_administration_needs_a_signature_for_this_path(server, path):
     assert ask(server, f"/_console/api{path}").status == 403
     root = Signer(*ROOT_KEYS)
@@ -72,7 +87,12 @@ def test_administration_needs_a_signature_for_this_path(server, path):
     signed.path = f"/_console/api{path}"
     assert exchange(server.console, signed).status == 403
     if path != "/secret":
-        assert exchange(server.console, root.sign(Request("GET", f"/_console/api{path}"), server.console)).status == 200
+        assert (
+            exchange(
+                server.console, root.sign(Request("GET", f"/_console/api{path}"), server.console)
+            ).status
+            == 200
+        )
 
 
 def test_an_s3_request_for_the_console_is_not_an_administration_request(server):

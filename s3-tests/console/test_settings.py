@@ -14,8 +14,12 @@ def test_the_general_settings_are_saved(page, root, server):
     server.admin_command("kms", "create", "payroll")
     root.create_bucket(Bucket="salaries")
     default = {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": "payroll"}
-    root.put_bucket_encryption(Bucket="salaries", ServerSideEncryptionConfiguration={
-        "Rules": [{"ApplyServerSideEncryptionByDefault": default}]})
+    root.put_bucket_encryption(
+        Bucket="salaries",
+        ServerSideEncryptionConfiguration={
+            "Rules": [{"ApplyServerSideEncryptionByDefault": default}]
+        },
+    )
     page.goto("/_console/#/buckets/salaries/settings")
 
     switch_on(page.get_by_label("Keep old versions"))
@@ -37,10 +41,15 @@ def test_the_general_settings_are_saved(page, root, server):
 def test_lifecycle_and_cors_rules_are_saved(page, root):
     root.create_bucket(Bucket="scratch")
     # The form cannot show this filter, and must keep it.
-    tagged = {"ID": "tagged", "Status": "Enabled", "Expiration": {"Days": 1},
-              "Filter": {"Tag": {"Key": "keep", "Value": "no"}}}
-    root.put_bucket_lifecycle_configuration(Bucket="scratch",
-                                            LifecycleConfiguration={"Rules": [tagged]})
+    tagged = {
+        "ID": "tagged",
+        "Status": "Enabled",
+        "Expiration": {"Days": 1},
+        "Filter": {"Tag": {"Key": "keep", "Value": "no"}},
+    }
+    root.put_bucket_lifecycle_configuration(
+        Bucket="scratch", LifecycleConfiguration={"Rules": [tagged]}
+    )
     page.goto("/_console/#/buckets/scratch/settings/lifecycle")
     page.get_by_role("button", name="Add rule").click()
     page.get_by_label("Only keys that begin with").fill("logs/")

@@ -25,6 +25,7 @@ def write_keys(cluster, bucket, count, writers=16):
                 client.put_object(Bucket=bucket, Key=f"key-{number:06}", Body=f"{number}".encode())
         except Exception as error:
             failures.append(error)
+
     threads = [threading.Thread(target=write, args=(worker,)) for worker in range(writers)]
     for thread in threads:
         thread.start()
@@ -49,12 +50,25 @@ def run(folder, keys=10_000, executable=None, say=print, config=SHORT_LOG):
         missed_from = views(cluster)[away]["applied"]
         cluster.kill(away)
         write_keys(cluster, "drill", keys)
-        purged = wait_until(lambda: views(cluster)[leader]["purged"] > missed_from and views(cluster)[leader]["purged"], 60,
-                            f"the leader purges its log beyond {missed_from}, the last entry that {away} has")
+        purged = wait_until(
+            lambda: (
+                views(cluster)[leader]["purged"] > missed_from and views(cluster)[leader]["purged"]
+            ),
+            60,
+            f"the leader purges its log beyond {missed_from}, the last entry that {away} has",
+        )
         cluster.start(away).wait_ready(away, timeout=120)
-        wait_until(lambda: away in views(cluster) and views(cluster)[away]["applied"] >= purged, 120, f"{away} catches up to index {purged}")
-        say(f"{away} stopped at {missed_from} and missed {keys} keys; the log is purged to {purged}; it caught up by snapshot")
-        digest = wait_until(lambda: equal_digest(cluster), 60, "all members have the same state digest", pause=0.5)
+        wait_until(
+            lambda: away in views(cluster) and views(cluster)[away]["applied"] >= purged,
+            120,
+            f"{away} catches up to index {purged}",
+        )
+        say(
+            f"{away} stopped at {missed_from} and missed {keys} keys; the log is purged to {purged}; it caught up by snapshot"
+        )
+        digest = wait_until(
+            lambda: equal_digest(cluster), 60, "all members have the same state digest", pause=0.5
+        )
         say(f"all members hold the same bytes (index/rows/hash): {digest}")
         # The member that caught up also votes and replicates again: with another member gone, the
         # group needs it for a quorum.
@@ -80,14 +94,20 @@ def equal_digest(cluster):
     """
     seen = {name: view["state_digest"] for name, view in views(cluster).items()}
     digests = set(seen.values())
-    return digests.pop() if len(seen) == len(cluster.names("om")) and len(digests) == 1 and None not in digests else None
+    return (
+        digests.pop()
+        if len(seen) == len(cluster.names("om")) and len(digests) == 1 and None not in digests
+        else None
+    )
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--bin", type=pathlib.Path)
     parser.add_argument("--keys", type=int, default=10_000)
-    parser.add_argument("--folder", help="data directory, kept after the drill; default: a temporary one")
+    parser.add_argument(
+        "--folder", help="data directory, kept after the drill; default: a temporary one"
+    )
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="trioxide-drill-") as temporary:
         run(options.folder or temporary, options.keys, options.bin)

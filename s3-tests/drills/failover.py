@@ -24,7 +24,9 @@ def run(folder, executable=None, resume_limit=5.0, settle=3.0, clients=8, say=pr
         cluster.start().wait_ready(timeout=180).wait_writable()
         boto(cluster.s3_urls()[0], cluster.keys, retries=8).create_bucket(Bucket="drill")
         load = Workload(cluster.s3_urls(), cluster.keys, "drill", clients=clients).start()
-        wait_until(lambda: load.total() >= 50 or load.violations, 120, "50 writes in the healthy cluster")
+        wait_until(
+            lambda: load.total() >= 50 or load.violations, 120, "50 writes in the healthy cluster"
+        )
         victims = [
             ("the OM leader", lambda: cluster.wait_leader("om"), False),
             ("the SCM leader", lambda: cluster.wait_leader("scm"), False),
@@ -38,22 +40,35 @@ def run(folder, executable=None, resume_limit=5.0, settle=3.0, clients=8, say=pr
             cluster.wipe(name) if wipe else cluster.kill(name)
             # Writes must succeed again, and keep succeeding for a while, before the process comes
             # back.
-            wait_until(lambda: load.writes_since(at) >= 20 and time.monotonic() > at + settle or load.violations, 120,
-                       f"writes without {what}")
+            wait_until(
+                lambda: (
+                    load.writes_since(at) >= 20
+                    and time.monotonic() > at + settle
+                    or load.violations
+                ),
+                120,
+                f"writes without {what}",
+            )
             gaps[what] = load.longest_gap(at)
             cluster.start(name).wait_ready(name, timeout=120)
             load.raise_violations()
             time.sleep(settle)
-            say(f"killed {what} ({name}): longest time without a write {gaps[what]:.2f} s, {load.writes_since(at)} writes since")
+            say(
+                f"killed {what} ({name}): longest time without a write {gaps[what]:.2f} s, {load.writes_since(at)} writes since"
+            )
         load.stop()
-        say(f"{load.total()} writes acknowledged, {len(load.errors)} requests failed despite the SDK's retries")
+        say(
+            f"{load.total()} writes acknowledged, {len(load.errors)} requests failed despite the SDK's retries"
+        )
         for endpoint in cluster.s3_urls():
             say(f"{load.verify(endpoint)} keys are intact through {endpoint}")
         wait_replicas(cluster)
         say("every container has all replicas again, including those on the wiped datanode")
         # Read with another datanode gone, to check that the new replicas are intact.
         cluster.kill("dn1")
-        say(f"{load.verify(cluster.s3_urls()[1])} keys are intact with dn1 gone, read from the refilled dn2 and the others")
+        say(
+            f"{load.verify(cluster.s3_urls()[1])} keys are intact with dn1 gone, read from the refilled dn2 and the others"
+        )
         cluster.start("dn1").wait_ready("dn1")
         late = {what: gap for what, gap in gaps.items() if gap > resume_limit}
         assert not late, f"writes did not resume within {resume_limit} s: {late}"
@@ -74,14 +89,19 @@ def wait_replicas(cluster, timeout=300):
     def whole():
         looks.append(len(cluster.admin("scm", "containers", "--unhealthy")))
         return len(looks) >= 2 and looks[-2:] == [0, 0]
+
     wait_until(whole, timeout, "every container has all its replicas", pause=1)
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--bin", type=pathlib.Path)
-    parser.add_argument("--resume", type=float, default=5.0, help="seconds within which writes must resume")
-    parser.add_argument("--folder", help="data directory, kept after the drill; default: a temporary one")
+    parser.add_argument(
+        "--resume", type=float, default=5.0, help="seconds within which writes must resume"
+    )
+    parser.add_argument(
+        "--folder", help="data directory, kept after the drill; default: a temporary one"
+    )
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="trioxide-drill-") as temporary:
         run(options.folder or temporary, options.bin, options.resume)

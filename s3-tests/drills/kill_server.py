@@ -17,7 +17,16 @@ from harness.virtual_disk import VirtualDisk
 from harness.workload import Workload
 
 
-def run(folder, kills, boot_limit=10.0, executable=None, seed=None, say=print, clients=8, disk_image=None):
+def run(
+    folder,
+    kills,
+    boot_limit=10.0,
+    executable=None,
+    seed=None,
+    say=print,
+    clients=8,
+    disk_image=None,
+):
     rng = random.Random(seed)
     server = Server(folder, executable=executable)
     keys = (ALICE.access_key, ALICE.secret_key)
@@ -29,8 +38,15 @@ def run(folder, kills, boot_limit=10.0, executable=None, seed=None, say=print, c
             bucket = f"round-{number}"
             boto(server.endpoint, keys, retries=4).create_bucket(Bucket=bucket)
             # Disable retries, so that the workload notices each request that the kill interrupts.
-            load = Workload([server.endpoint], keys, bucket, clients=clients, retries=0, multipart=0.05,
-                            seed=None if seed is None else seed + number).start()
+            load = Workload(
+                [server.endpoint],
+                keys,
+                bucket,
+                clients=clients,
+                retries=0,
+                multipart=0.05,
+                seed=None if seed is None else seed + number,
+            ).start()
             loads.append(load)
             deadline = time.monotonic() + rng.uniform(0.3, 2.0)
             while time.monotonic() < deadline or load.total() < clients:
@@ -46,11 +62,15 @@ def run(folder, kills, boot_limit=10.0, executable=None, seed=None, say=print, c
             server.start().wait_ready(timeout=60)
             boots.append(time.monotonic() - began)
             checked = load.verify()
-            say(f"kill {number + 1}: {load.total()} writes acknowledged, boot {boots[-1]:.2f} s, {checked} keys are intact")
+            say(
+                f"kill {number + 1}: {load.total()} writes acknowledged, boot {boots[-1]:.2f} s, {checked} keys are intact"
+            )
             assert boots[-1] < boot_limit, f"boot took {boots[-1]:.1f} s"
         # Check the objects of all rounds again, because a later kill could have damaged them.
         total = sum(load.verify() for load in loads)
-        say(f"{kills} kills: {sum(load.total() for load in loads)} writes acknowledged, {total} keys intact, slowest boot {max(boots):.2f} s")
+        say(
+            f"{kills} kills: {sum(load.total() for load in loads)} writes acknowledged, {total} keys intact, slowest boot {max(boots):.2f} s"
+        )
         assert server.stop() == 0
     finally:
         server.kill()
@@ -63,7 +83,9 @@ def main():
     parser.add_argument("--bin", type=pathlib.Path)
     parser.add_argument("--kills", type=int, default=20)
     parser.add_argument("--seed", type=int)
-    parser.add_argument("--folder", help="data directory, kept after the drill; default: a temporary one")
+    parser.add_argument(
+        "--folder", help="data directory, kept after the drill; default: a temporary one"
+    )
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="trioxide-drill-") as temporary:
         run(options.folder or temporary, options.kills, executable=options.bin, seed=options.seed)

@@ -43,7 +43,9 @@ def stop(cluster, name, away):
     log = cluster.process(name).log
     before = log.read_text(errors="replace").count(HANDED_OVER)
     cluster.stop(name)
-    assert log.read_text(errors="replace").count(HANDED_OVER) > before, f"{name} did not transfer leadership:\n{cluster.process(name).log_tail(8)}"
+    assert log.read_text(errors="replace").count(HANDED_OVER) > before, (
+        f"{name} did not transfer leadership:\n{cluster.process(name).log_tail(8)}"
+    )
     time.sleep(away)
     cluster.start(name)
 
@@ -64,24 +66,41 @@ def run(cluster, faults, rounds, away=6.0, clients=4, say=print):
     """Returns the longest pause in writes for each round of each fault, in seconds."""
     boto(cluster.s3_urls()[0], cluster.keys, retries=8).create_bucket(Bucket=BUCKET)
     # Disable retries, because the SDK's backoff would hide how quickly the cluster recovers.
-    load = Workload(cluster.s3_urls(), cluster.keys, BUCKET, clients=clients, sizes=[100, 5000], multipart=0, retries=0, read_back=True)
+    load = Workload(
+        cluster.s3_urls(),
+        cluster.keys,
+        BUCKET,
+        clients=clients,
+        sizes=[100, 5000],
+        multipart=0,
+        retries=0,
+        read_back=True,
+    )
     load.start()
     pauses = {fault: [] for fault in faults}
     try:
-        wait_until(lambda: load.total() >= 50 or load.violations, 60, "50 writes in the healthy cluster")
+        wait_until(
+            lambda: load.total() >= 50 or load.violations, 60, "50 writes in the healthy cluster"
+        )
         for number in range(rounds):
             for fault in faults:
                 leader = cluster.wait_leader("om")
                 at = time.monotonic()
                 FAULTS[fault](cluster, leader, away)
-                wait_until(lambda: load.writes_since(at) >= 20 or load.violations, 60, f"writes after {fault}")
+                wait_until(
+                    lambda: load.writes_since(at) >= 20 or load.violations,
+                    60,
+                    f"writes after {fault}",
+                )
                 pauses[fault].append(load.longest_gap(at))
                 cluster.wait_ready(leader, timeout=60)
                 load.raise_violations()
                 say(f"{number + 1}: {fault} {leader}: no write for {pauses[fault][-1]:.2f} s")
     finally:
         load.stop()
-    say(f"{load.total()} objects written and read back, {len(load.errors)} requests failed; {load.verify()} keys are intact")
+    say(
+        f"{load.total()} objects written and read back, {len(load.errors)} requests failed; {load.verify()} keys are intact"
+    )
     return pauses
 
 
@@ -90,8 +109,12 @@ def late(pauses, slack=1.0):
 
     `slack` multiplies the limits, for a machine that is busy with other work.
     """
-    return [fault for fault, seconds in pauses.items()
-            if statistics.median(seconds) > slack * LIMITS[fault][0] or max(seconds) > slack * LIMITS[fault][1]]
+    return [
+        fault
+        for fault, seconds in pauses.items()
+        if statistics.median(seconds) > slack * LIMITS[fault][0]
+        or max(seconds) > slack * LIMITS[fault][1]
+    ]
 
 
 def main():
@@ -99,7 +122,9 @@ def main():
     parser.add_argument("--bin", type=pathlib.Path, default=ROOT / "target/release/trioxide")
     parser.add_argument("--rounds", type=int, default=20)
     parser.add_argument("--faults", nargs="+", choices=FAULTS, default=list(FAULTS))
-    parser.add_argument("--away", type=float, default=6.0, help="seconds until the process comes back")
+    parser.add_argument(
+        "--away", type=float, default=6.0, help="seconds until the process comes back"
+    )
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="trioxide-drill-") as folder:
         cluster = Cluster(folder, options.bin)
@@ -111,7 +136,9 @@ def main():
             for name in cluster.names():
                 cluster.process(name).kill()
     for fault, seconds in pauses.items():
-        print(f"{fault:8} median {statistics.median(seconds):.2f} s, longest {max(seconds):.2f} s, {len(seconds)} times")
+        print(
+            f"{fault:8} median {statistics.median(seconds):.2f} s, longest {max(seconds):.2f} s, {len(seconds)} times"
+        )
     assert not late(pauses), f"writes paused for longer than allowed after: {late(pauses)}"
 
 

@@ -44,8 +44,11 @@ class Machine:
 
     def __init__(self, number):
         self.address = f"10.9.0.{number}"
-        self.holder = subprocess.Popen(["unshare", "--net", "sh", "-c", "echo; exec cat"],
-                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.holder = subprocess.Popen(
+            ["unshare", "--net", "sh", "-c", "echo; exec cat"],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+        )
         self.holder.stdout.readline()
         self.enter = ["nsenter", "--net", "--target", str(self.holder.pid)]
         ip(f"link add port{number} type veth peer name eth0 netns {self.holder.pid}")
@@ -63,21 +66,35 @@ class Machine:
 def distribute(cluster):
     """Moves all nodes except the gateways to three machines, and returns the machine of each."""
     machines = [Machine(number) for number in (1, 2, 3)]
-    placed = {name: machine for role in ("om", "scm", "datanode")
-              for name, machine in zip(cluster.names(role), machines)}
+    placed = {
+        name: machine
+        for role in ("om", "scm", "datanode")
+        for name, machine in zip(cluster.names(role), machines)
+    }
     for name, machine in placed.items():
         cluster.process(name).command[:0] = machine.enter
-        ports = [port for kind, port in cluster.plan["nodes"][name]["ports"].items() if kind != "admin"]
+        ports = [
+            port for kind, port in cluster.plan["nodes"][name]["ports"].items() if kind != "admin"
+        ]
         for path in (cluster.folder / "conf").iterdir():
             for port in ports:
-                path.write_text(path.read_text().replace(f"127.0.0.1:{port}", f"{machine.address}:{port}"))
+                path.write_text(
+                    path.read_text().replace(f"127.0.0.1:{port}", f"{machine.address}:{port}")
+                )
     return placed
 
 
 def run(cluster, placed, rounds, away, resume_limit):
     boto(cluster.s3_urls()[0], cluster.keys, retries=8).create_bucket(Bucket="drill")
-    load = Workload(cluster.s3_urls(), cluster.keys, "drill", clients=4, sizes=SIZES, multipart=0,
-                    read_back=True).start()
+    load = Workload(
+        cluster.s3_urls(),
+        cluster.keys,
+        "drill",
+        clients=4,
+        sizes=SIZES,
+        multipart=0,
+        read_back=True,
+    ).start()
 
     def wait_for_writes():
         began = time.monotonic()
@@ -90,8 +107,11 @@ def run(cluster, placed, rounds, away, resume_limit):
             wait_for_writes()
             machine = placed[cluster.wait_leader("om")]
             others = sorted({other.address for other in placed.values()} - {machine.address})
-            cut = {"all machines": [*others, GATEWAYS], "the other members": others,
-                   "one other member": others[:1]}[fault]
+            cut = {
+                "all machines": [*others, GATEWAYS],
+                "the other members": others,
+                "one other member": others[:1],
+            }[fault]
             at = time.monotonic()
             machine.blackhole("add", cut)
             time.sleep(away)
@@ -103,7 +123,9 @@ def run(cluster, placed, rounds, away, resume_limit):
     wait_replicas(cluster)
     for fault, gap in gaps.items():
         print(f"leader cut off from {fault}: longest time without a write {gap:.2f} s")
-    print(f"{3 * rounds} partitions: {load.total()} writes acknowledged, {load.verify()} keys intact")
+    print(
+        f"{3 * rounds} partitions: {load.total()} writes acknowledged, {load.verify()} keys intact"
+    )
     assert max(gaps.values()) <= resume_limit, f"writes did not resume within {resume_limit} s"
 
 
@@ -112,7 +134,9 @@ def main():
     parser.add_argument("--bin", type=pathlib.Path, default=ROOT / "target/release/trioxide")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--away", type=float, default=8.0, help="minimum seconds of each partition")
-    parser.add_argument("--resume", type=float, default=5.0, help="seconds until writes must resume")
+    parser.add_argument(
+        "--resume", type=float, default=5.0, help="seconds until writes must resume"
+    )
     options = parser.parse_args()
     create_network()
     with tempfile.TemporaryDirectory(prefix="trioxide-drill-") as folder:

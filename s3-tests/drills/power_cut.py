@@ -41,12 +41,22 @@ def run(cluster, cuts, resume_limit=20.0, clients=6, say=print, disk=None):
         bucket = f"power-cut-{number}"
         boto(cluster.s3_urls()[0], cluster.keys, retries=8).create_bucket(Bucket=bucket)
         # Disable retries, so that the workload notices each request that the power cut interrupts.
-        load = Workload(cluster.s3_urls(), cluster.keys, bucket, clients=clients, sizes=SIZES, multipart=0.02, retries=0).start()
+        load = Workload(
+            cluster.s3_urls(),
+            cluster.keys,
+            bucket,
+            clients=clients,
+            sizes=SIZES,
+            multipart=0.02,
+            retries=0,
+        ).start()
         loads.append(load)
         deadline = time.monotonic() + random.uniform(0.3, 2.0)
         while time.monotonic() < deadline or load.total() < 5 * clients:
             load.raise_violations()
-            assert time.monotonic() < deadline + 60, f"only {load.total()} writes in a minute; last errors: {load.errors[-3:]}"
+            assert time.monotonic() < deadline + 60, (
+                f"only {load.total()} writes in a minute; last errors: {load.errors[-3:]}"
+            )
             time.sleep(0.01)
         cut(cluster, disk)
         load.stop()
@@ -54,11 +64,15 @@ def run(cluster, cuts, resume_limit=20.0, clients=6, say=print, disk=None):
         cluster.start().wait_ready(timeout=120).wait_writable()
         pauses.append(time.monotonic() - began)
         checked = load.verify()
-        say(f"cut {number + 1}: {load.total()} writes acknowledged, writable after {pauses[-1]:.2f} s, {checked} keys are intact")
+        say(
+            f"cut {number + 1}: {load.total()} writes acknowledged, writable after {pauses[-1]:.2f} s, {checked} keys are intact"
+        )
         assert pauses[-1] < resume_limit, f"the cluster accepted no writes for {pauses[-1]:.1f} s"
     # Check the objects of all rounds again, because a later power cut could have damaged them.
     total = sum(load.verify(cluster.s3_urls()[-1]) for load in loads)
-    say(f"{cuts} cuts: {sum(load.total() for load in loads)} writes acknowledged, {total} keys intact, slowest start {max(pauses):.2f} s")
+    say(
+        f"{cuts} cuts: {sum(load.total() for load in loads)} writes acknowledged, {total} keys intact, slowest start {max(pauses):.2f} s"
+    )
     return pauses
 
 
@@ -66,17 +80,24 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--bin", type=pathlib.Path, default=ROOT / "target/release/trioxide")
     parser.add_argument("--cuts", type=int, default=20)
-    parser.add_argument("--file-system", choices=["ext4", "xfs"],
-                        help="fail if it cannot be mounted; default: ext4 if possible")
+    parser.add_argument(
+        "--file-system",
+        choices=["ext4", "xfs"],
+        help="fail if it cannot be mounted; default: ext4 if possible",
+    )
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="trioxide-drill-") as folder:
         cluster = Cluster(folder, options.bin)
         cluster.create(free_ports=True)
         disk = None
         if options.file_system or is_available():
-            disk = VirtualDisk(cluster.folder / "disk", cluster.folder / "data", kind=options.file_system or "ext4")
+            disk = VirtualDisk(
+                cluster.folder / "disk", cluster.folder / "data", kind=options.file_system or "ext4"
+            )
         else:
-            print("cannot mount a virtual disk here, so the processes are only killed; run this as root")
+            print(
+                "cannot mount a virtual disk here, so the processes are only killed; run this as root"
+            )
         try:
             cluster.start().wait_ready(timeout=180).wait_writable()
             run(cluster, options.cuts, disk=disk)

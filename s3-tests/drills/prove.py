@@ -20,8 +20,16 @@ import time
 
 from . import ROOT
 
-DRILLS = ["kill_server", "power_cut --file-system ext4", "power_cut --file-system xfs", "failover",
-          "leader", "catchup", "partition", "outages"]
+DRILLS = [
+    "kill_server",
+    "power_cut --file-system ext4",
+    "power_cut --file-system xfs",
+    "failover",
+    "leader",
+    "catchup",
+    "partition",
+    "outages",
+]
 SCENARIOS = ["cluster", "raft"]
 PARTS = ["seeds", "repeats", "mutants", "drills"]
 # Seconds after which a simulation counts as stuck. One takes less than a minute.
@@ -49,14 +57,23 @@ class Results:
             return
         began = time.monotonic()
         try:
-            done = subprocess.run(command, cwd=ROOT / "s3-tests", text=True, timeout=timeout,
-                                  stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+            done = subprocess.run(
+                command,
+                cwd=ROOT / "s3-tests",
+                text=True,
+                timeout=timeout,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.STDOUT,
+            )
         except subprocess.TimeoutExpired:
             done = subprocess.CompletedProcess(command, 1, f"no result after {timeout} s")
         if -done.returncode in (signal.SIGINT, signal.SIGTERM):
             raise KeyboardInterrupt
-        result = {"passed": done.returncode == 0, "seconds": time.monotonic() - began,
-                  "lines": done.stdout.splitlines() or [f"exit code {done.returncode}"]}
+        result = {
+            "passed": done.returncode == 0,
+            "seconds": time.monotonic() - began,
+            "lines": done.stdout.splitlines() or [f"exit code {done.returncode}"],
+        }
         unfinished = self.path(name).with_suffix(".new")
         unfinished.write_text(json.dumps(result))
         unfinished.replace(self.path(name))
@@ -77,17 +94,29 @@ def verdict(result):
 def run(options, sim, server):
     def simulate(job):
         scenario, seed = job
-        command = [sim.program, "one", "--scenario", scenario, "--seed", str(seed),
-                   "--history", sim.folder / f"{scenario}-{seed}.edn"]
+        command = [
+            sim.program,
+            "one",
+            "--scenario",
+            scenario,
+            "--seed",
+            str(seed),
+            "--history",
+            sim.folder / f"{scenario}-{seed}.edn",
+        ]
         sim.run(f"{scenario} {seed}", command, SEED_TIMEOUT)
 
     jobs = ["--jobs", str(options.jobs)]
     if "repeats" in options.parts:
         sim.run("repeats", [sim.program, *"run --seeds 1..21 --seconds 10 --twice".split(), *jobs])
     if "mutants" in options.parts:
-        sim.run("mutants", [sim.program, "mutants", "--seeds", f"1..{options.mutant_seeds + 1}", *jobs])
+        sim.run(
+            "mutants", [sim.program, "mutants", "--seeds", f"1..{options.mutant_seeds + 1}", *jobs]
+        )
     for drill in options.drills if "drills" in options.parts else []:
-        server.run(drill, [sys.executable, "-m", *f"drills.{drill}".split(), "--bin", server.program])
+        server.run(
+            drill, [sys.executable, "-m", *f"drills.{drill}".split(), "--bin", server.program]
+        )
     if "seeds" in options.parts:
         with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
             seeds = range(1, options.seeds + 1)
@@ -102,7 +131,9 @@ def table(head, rows):
 def counts(result):
     """Returns the numbers in the last line of a simulation."""
     pairs = re.findall(r"(\w+)=(\d+)", result["lines"][-1])
-    return {name: int(count) for name, count in pairs if name not in ("seed", "violations", "trace")}
+    return {
+        name: int(count) for name, count in pairs if name not in ("seed", "violations", "trace")
+    }
 
 
 def output(title, result, lines):
@@ -126,11 +157,21 @@ def simulations(sim):
                 title = f"`trioxide-sim one --scenario {scenario} --seed {seed}`"
                 failures.append(output(title, result, slice(1)))
         failed = sum(not result["passed"] for result in results.values())
-        summary.append([scenario, len(results), failed, totals.pop("operations", 0), totals.pop("simulated", 0)])
+        summary.append(
+            [
+                scenario,
+                len(results),
+                failed,
+                totals.pop("operations", 0),
+                totals.pop("simulated", 0),
+            ]
+        )
         coverage += [[scenario, f"`{name}`", totals[name], seeds[name]] for name in sorted(totals)]
     return [
         "## Simulations",
-        table(["scenario", "seeds", "failed", "acknowledged operations", "simulated seconds"], summary),
+        table(
+            ["scenario", "seeds", "failed", "acknowledged operations", "simulated seconds"], summary
+        ),
         "Operations, seconds and events are counted only in the seeds that passed.",
         "### Open violations",
         *(failures or ["None in these seeds."]),
@@ -144,18 +185,28 @@ def simulations(sim):
 
 
 def report(sim, server):
-    commit = subprocess.check_output(["git", "describe", "--always", "--dirty"], cwd=ROOT, text=True)
-    return "\n\n".join([
-        "# Durability report",
-        f"`make prove` wrote this page on {datetime.date.today()}, at commit `{commit.strip()}`.\n"
-        "A seed repeats its events only with the same build. [Simulation](simulation.md) explains\n"
-        "the tests and what they leave out.",
-        table(["program", "start of its SHA-256"], [[one.program.name, one.build] for one in (sim, server)]),
-        *simulations(sim),
-        "## Drills with real processes",
-        "To repeat a drill, run `python -m drills.NAME` in `s3-tests`. These are their last lines.",
-        *(output(f"### `{drill}`", server.get(drill), slice(-9, None)) for drill in DRILLS),
-    ]) + "\n"
+    commit = subprocess.check_output(
+        ["git", "describe", "--always", "--dirty"], cwd=ROOT, text=True
+    )
+    return (
+        "\n\n".join(
+            [
+                "# Durability report",
+                f"`make prove` wrote this page on {datetime.date.today()}, at commit `{commit.strip()}`.\n"
+                "A seed repeats its events only with the same build. [Simulation](simulation.md) explains\n"
+                "the tests and what they leave out.",
+                table(
+                    ["program", "start of its SHA-256"],
+                    [[one.program.name, one.build] for one in (sim, server)],
+                ),
+                *simulations(sim),
+                "## Drills with real processes",
+                "To repeat a drill, run `python -m drills.NAME` in `s3-tests`. These are their last lines.",
+                *(output(f"### `{drill}`", server.get(drill), slice(-9, None)) for drill in DRILLS),
+            ]
+        )
+        + "\n"
+    )
 
 
 def main():

@@ -44,8 +44,11 @@ def login(server, driver, tmp_path_factory):
     folder = tmp_path_factory.mktemp("tokens")
 
     def log_in(keys, release="2.2.0"):
-        token = write_token(server.binary, keys, [server.rpc], folder / f"{keys[0]}-{next(_numbers)}")
+        token = write_token(
+            server.binary, keys, [server.rpc], folder / f"{keys[0]}-{next(_numbers)}"
+        )
         return Client(driver, settings([server.rpc]), release, token=token)
+
     return log_in
 
 
@@ -80,7 +83,9 @@ class Place:
     def __init__(self, client, scheme, bucket, name, local):
         self.client, self.hdfs = client, client.hdfs
         self.bucket, self.name, self.local = bucket, name, local
-        self.root = f"ofs://{SERVICE}/s3v/{bucket}" if scheme == "ofs" else f"o3fs://{bucket}.s3v.{SERVICE}"
+        self.root = (
+            f"ofs://{SERVICE}/s3v/{bucket}" if scheme == "ofs" else f"o3fs://{bucket}.s3v.{SERVICE}"
+        )
         self.url = f"{self.root}/{name}"
 
     def __truediv__(self, path):
@@ -105,12 +110,20 @@ class Place:
 
     def tree(self):
         """Returns all paths in the directory, sorted."""
-        return sorted(line.removeprefix(self.url + "/") for line in self.hdfs("-ls", "-R", "-C", self.url).lines)
+        return sorted(
+            line.removeprefix(self.url + "/")
+            for line in self.hdfs("-ls", "-R", "-C", self.url).lines
+        )
 
 
 # Combinations of release, URL scheme and bucket layout. Each release is tested with both schemes and
 # both layouts.
-WAYS = [("2.2.0", "ofs", "fso"), ("2.2.0", "o3fs", "flat"), ("1.4.1", "ofs", "fso"), ("1.4.1", "o3fs", "flat")]
+WAYS = [
+    ("2.2.0", "ofs", "fso"),
+    ("2.2.0", "o3fs", "flat"),
+    ("1.4.1", "ofs", "fso"),
+    ("1.4.1", "o3fs", "flat"),
+]
 
 
 @pytest.fixture(scope="session")

@@ -19,13 +19,22 @@ from xml.sax.saxutils import escape
 HERE = pathlib.Path(__file__).resolve().parent
 FOLDER = pathlib.Path(
     os.environ.get("SUITE_JARS")
-    or pathlib.Path(os.environ.get("XDG_CACHE_HOME") or "~/.cache").expanduser() / "trioxide-tests" / "hadoop").absolute()
+    or pathlib.Path(os.environ.get("XDG_CACHE_HOME") or "~/.cache").expanduser()
+    / "trioxide-tests"
+    / "hadoop"
+).absolute()
 LISTS = tomllib.loads((HERE / "jars.toml").read_text())
 OPTIMIZING_JAVA = [
-        "java", "-Xmx768m", "-XX:+UseSerialGC", "-Djava.net.preferIPv4Stack=true", "-Duser.timezone=UTC",
-        # Client release 1.4.1 uses these packages, which Java 17 hides by default.
-        "--add-opens=java.base/java.nio=ALL-UNNAMED", "--add-opens=java.base/java.lang=ALL-UNNAMED",
-        "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"]
+    "java",
+    "-Xmx768m",
+    "-XX:+UseSerialGC",
+    "-Djava.net.preferIPv4Stack=true",
+    "-Duser.timezone=UTC",
+    # Client release 1.4.1 uses these packages, which Java 17 hides by default.
+    "--add-opens=java.base/java.nio=ALL-UNNAMED",
+    "--add-opens=java.base/java.lang=ALL-UNNAMED",
+    "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
+]
 # Short commands end before the optimizing compiler pays off.
 JAVA = [*OPTIMIZING_JAVA, "-XX:TieredStopAtLevel=1"]
 
@@ -71,21 +80,33 @@ def kept(name, content, make):
 
 def jars(name):
     """Returns the directory that contains the jars of the list `name` in `jars.toml`."""
+
     def fetch(folder):
         print(f"fetching the jars of {name} from Maven Central", file=sys.stderr)
         with tempfile.TemporaryDirectory() as project:
             path = pathlib.Path(project) / "pom.xml"
             items = "".join(map(item, LISTS[name]))
             path.write_text(PROJECT.format(plugin=PLUGIN, folder=escape(str(folder)), items=items))
-            done = subprocess.run(["mvn", "--batch-mode", "--file", path, "dependency:copy"], capture_output=True, text=True)
+            done = subprocess.run(
+                ["mvn", "--batch-mode", "--file", path, "dependency:copy"],
+                capture_output=True,
+                text=True,
+            )
             if done.returncode != 0:
-                raise SystemExit(f"cannot fetch the jars of {name}:\n{done.stdout[-3000:]}{done.stderr[-3000:]}")
+                raise SystemExit(
+                    f"cannot fetch the jars of {name}:\n{done.stdout[-3000:]}{done.stderr[-3000:]}"
+                )
+
     return kept(name, "\n".join(LISTS[name]), fetch)
 
 
 def item(coordinates):
     names = zip(("groupId", "artifactId", "version", "classifier"), coordinates.split(":"))
-    return "<artifactItem>" + "".join(f"<{name}>{value}</{name}>" for name, value in names) + "</artifactItem>"
+    return (
+        "<artifactItem>"
+        + "".join(f"<{name}>{value}</{name}>" for name, value in names)
+        + "</artifactItem>"
+    )
 
 
 def class_path(*names):
@@ -96,8 +117,12 @@ def compiled(source, libraries):
     """Compiles a Java source file in this directory if it has changed, and returns the directory
     with the classes."""
     path = HERE / source
+
     def compile(folder):
-        subprocess.run(["javac", "-nowarn", "-proc:none", "-d", folder, "-cp", libraries, path], check=True)
+        subprocess.run(
+            ["javac", "-nowarn", "-proc:none", "-d", folder, "-cp", libraries, path], check=True
+        )
+
     return kept(path.stem, path.read_text() + libraries, compile)
 
 

@@ -16,7 +16,13 @@ def write_token(binary, keys, gateways, path):
     """Writes the token file for an access key, as users do. Returns its path."""
     words = [word for gateway in gateways for word in ("--om", gateway)]
     env = {**os.environ, "AWS_ACCESS_KEY_ID": keys[0], "AWS_SECRET_ACCESS_KEY": keys[1]}
-    done = subprocess.run([binary, "admin", "ozone-token", *words, "--output", path], env=env, capture_output=True, text=True, timeout=60)
+    done = subprocess.run(
+        [binary, "admin", "ozone-token", *words, "--output", path],
+        env=env,
+        capture_output=True,
+        text=True,
+        timeout=60,
+    )
     assert done.returncode == 0, done.stderr
     return path
 
@@ -24,13 +30,19 @@ def write_token(binary, keys, gateways, path):
 def settings(gateways, service=SERVICE):
     """Returns the settings that Ozone's clients need to find these gateways."""
     nodes = {f"om{number}": gateway for number, gateway in enumerate(gateways, 1)}
-    return {"ozone.om.service.ids": service, f"ozone.om.nodes.{service}": ",".join(nodes),
-            **{f"ozone.om.address.{service}.{node}": gateway for node, gateway in nodes.items()}}
+    return {
+        "ozone.om.service.ids": service,
+        f"ozone.om.nodes.{service}": ",".join(nodes),
+        **{f"ozone.om.address.{service}.{node}": gateway for node, gateway in nodes.items()},
+    }
 
 
 def properties(settings):
     """Formats settings as the contents of a Hadoop configuration file."""
-    return "".join(f"<property><name>{name}</name><value>{value}</value></property>\n" for name, value in settings.items())
+    return "".join(
+        f"<property><name>{name}</name><value>{value}</value></property>\n"
+        for name, value in settings.items()
+    )
 
 
 @dataclasses.dataclass
@@ -68,20 +80,31 @@ class Driver:
         killed, and the next command starts a new one."""
         if self.process is None or self.process.poll() is not None:
             with open(self.log, "ab") as log:
-                self.process = subprocess.Popen([*self.java, "-cp", self.class_path, "Driver"],
-                                                stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log)
+                self.process = subprocess.Popen(
+                    [*self.java, "-cp", self.class_path, "Driver"],
+                    stdin=subprocess.PIPE,
+                    stdout=subprocess.PIPE,
+                    stderr=log,
+                )
         process = self.process
         texts = [str(word).encode() for word in (user, token or "", program, *words)]
         limit = threading.Timer(timeout, process.kill)
         limit.start()
         try:
-            process.stdin.write(struct.pack(">I", len(texts)) + b"".join(struct.pack(">I", len(text)) + text for text in texts))
+            process.stdin.write(
+                struct.pack(">I", len(texts))
+                + b"".join(struct.pack(">I", len(text)) + text for text in texts)
+            )
             process.stdin.flush()
             code = self._number()
-            return Done(code, *(self._read(self._number()).decode(errors="replace") for _ in range(2)))
+            return Done(
+                code, *(self._read(self._number()).decode(errors="replace") for _ in range(2))
+            )
         except (BrokenPipeError, EOFError):
             process.wait(30)
-            raise AssertionError(f"Java ended during `{program} {' '.join(map(str, words))}`, or after {timeout} s; see {self.log}") from None
+            raise AssertionError(
+                f"Java ended during `{program} {' '.join(map(str, words))}`, or after {timeout} s; see {self.log}"
+            ) from None
         finally:
             limit.cancel()
 
@@ -107,7 +130,13 @@ class Client:
     """
 
     def __init__(self, driver, settings, release="2.2.0", user="hadoop", token=None):
-        self.driver, self.settings, self.release, self.user, self.token = driver, settings, release, user, token
+        self.driver, self.settings, self.release, self.user, self.token = (
+            driver,
+            settings,
+            release,
+            user,
+            token,
+        )
 
     def hdfs(self, *words, code=0, **more):
         """Runs `hdfs dfs`. Fails if the exit code is not `code`."""
@@ -124,7 +153,9 @@ class Client:
 
     def _check(self, code, program, words, more):
         done = self.run(program, *words, **more)
-        assert done.code == code, f"{program} {' '.join(map(str, words))}: exit code {done.code}\n{done.output}\n{done.errors}"
+        assert done.code == code, (
+            f"{program} {' '.join(map(str, words))}: exit code {done.code}\n{done.output}\n{done.errors}"
+        )
         return done
 
     def run(self, program, *words, timeout=100, settings=None):

@@ -35,7 +35,9 @@ def cluster(tmp_path_factory):
 @pytest.fixture(scope="module")
 def client(cluster, driver, tmp_path_factory):
     gateways = cluster.ozone_addresses()
-    token = write_token(binary(), cluster.keys, gateways, tmp_path_factory.mktemp("token") / "token")
+    token = write_token(
+        binary(), cluster.keys, gateways, tmp_path_factory.mktemp("token") / "token"
+    )
     return Client(driver, settings(gateways), token=token)
 
 
@@ -64,16 +66,26 @@ def test_a_file_is_never_half_written_when_its_gateway_dies(cluster, client, buc
     def feed():
         """Writes the second half only after the gateway has been killed."""
         with open(pipe, "wb") as file:
-            file.write(data[:150 * MIB])
+            file.write(data[: 150 * MIB])
             half.wait()
-            file.write(data[150 * MIB:])
+            file.write(data[150 * MIB :])
 
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
         feeding = pool.submit(feed)
         put = pool.submit(client.run, "fs", "-put", pipe, f"{bucket}/file", timeout=200)
         try:
-            busy = wait_until(lambda: next((gateway for gateway, count in before.items() if written(cluster, gateway) - count > 64 * MIB), None),
-                              120, "a gateway gets the file")
+            busy = wait_until(
+                lambda: next(
+                    (
+                        gateway
+                        for gateway, count in before.items()
+                        if written(cluster, gateway) - count > 64 * MIB
+                    ),
+                    None,
+                ),
+                120,
+                "a gateway gets the file",
+            )
             cluster.kill(busy)
         finally:
             half.set()
@@ -147,7 +159,11 @@ def test_a_spark_job_succeeds_while_the_leader_dies(cluster, client, bucket, tmp
     leader = cluster.wait_leader("om")
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         job = pool.submit(run_job, client, [f"{bucket}/table"], tmp_path)
-        wait_until(lambda: job.done() or client.hdfs("-ls", "-C", bucket).lines, 200, "the job writes its first file")
+        wait_until(
+            lambda: job.done() or client.hdfs("-ls", "-C", bucket).lines,
+            200,
+            "the job writes its first file",
+        )
         assert not job.done(), job.result()
         cluster.kill(leader)
         job.result()

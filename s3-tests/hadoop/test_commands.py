@@ -21,7 +21,9 @@ def test_a_listing_shows_size_and_time(place):
     rows = [line.split(maxsplit=7) for line in lines]
     # Columns 2 and 3 are the owner and the group.
     assert [(row[0], row[1], row[4], row[7]) for row in rows] == [
-        ("-rw-rw-rw-", "1", "3", place / "file"), ("drwxrwxrwx", "-", "0", place / "sub")]
+        ("-rw-rw-rw-", "1", "3", place / "file"),
+        ("drwxrwxrwx", "-", "0", place / "sub"),
+    ]
     for row in rows:
         shown = calendar.timegm(time.strptime(f"{row[5]} {row[6]}", "%Y-%m-%d %H:%M"))
         assert abs(time.time() - shown) < 180, row
@@ -33,7 +35,9 @@ def test_volumes_and_buckets_are_listed_as_directories(clients, buckets):
     for client in clients.values():
         root = f"ofs://{SERVICE}"
         assert f"{root}/s3v" in client.hdfs("-ls", "-C", f"{root}/").lines
-        assert {f"{root}/s3v/{bucket}" for bucket in buckets.values()} <= set(client.hdfs("-ls", "-C", f"{root}/s3v").lines)
+        assert {f"{root}/s3v/{bucket}" for bucket in buckets.values()} <= set(
+            client.hdfs("-ls", "-C", f"{root}/s3v").lines
+        )
 
 
 def test_mkdir_creates_missing_volumes_and_buckets(clients):
@@ -41,7 +45,10 @@ def test_mkdir_creates_missing_volumes_and_buckets(clients):
         root = f"ofs://{SERVICE}/{new_name('volume')}"
         client.hdfs("-mkdir", "-p", f"{root}/bucket/a/b")
         assert client.hdfs("-ls", "-C", root).lines == [f"{root}/bucket"]
-        assert client.hdfs("-ls", "-R", "-C", f"{root}/bucket").lines == [f"{root}/bucket/a", f"{root}/bucket/a/b"]
+        assert client.hdfs("-ls", "-R", "-C", f"{root}/bucket").lines == [
+            f"{root}/bucket/a",
+            f"{root}/bucket/a/b",
+        ]
 
 
 def test_directories_are_created_and_removed(place):
@@ -103,7 +110,9 @@ def test_files_and_directories_are_renamed(place):
     assert place.tree() == ["new", "new/file", "new/sub", "new/sub/file", "other"]
     assert place.read("new/sub/file") == b"2"
     assert "File exists" in place.hdfs("-mv", place / "new/file", place / "other", code=1).errors
-    assert "No such file or directory" in place.hdfs("-mv", place / "none", place / "x", code=1).errors
+    assert (
+        "No such file or directory" in place.hdfs("-mv", place / "none", place / "x", code=1).errors
+    )
     place.hdfs("-mv", place / "new", place / "new/sub/inside", code=1)
     # The target is a directory, so the file moves into it.
     place.hdfs("-mv", place / "other", place / "new")
@@ -128,14 +137,21 @@ def test_deleted_files_go_to_the_trash_if_the_client_has_one(place):
     place.hdfs("-rm", place / "file", settings={"fs.trash.interval": 60})
     assert place.tree() == []
     trash = f"{place.root}/.Trash/{place.client.user}/Current"
-    found = [path for path in place.hdfs("-ls", "-R", "-C", trash).lines if path.endswith(f"/{place.name}/file")]
+    found = [
+        path
+        for path in place.hdfs("-ls", "-R", "-C", trash).lines
+        if path.endswith(f"/{place.name}/file")
+    ]
     assert len(found) == 1 and place.hdfs("-cat", found[0]).output == "kept"
 
 
 def test_sizes_and_numbers_are_added_up(place):
     place.write("file", "abc")
     place.write("sub/file", "defg")
-    assert [line.split() for line in place.hdfs("-du", place.url).lines] == [["3", "3", place / "file"], ["4", "4", place / "sub"]]
+    assert [line.split() for line in place.hdfs("-du", place.url).lines] == [
+        ["3", "3", place / "file"],
+        ["4", "4", place / "sub"],
+    ]
     assert place.hdfs("-du", "-s", place.url).output.split() == ["7", "7", place.url]
     # Directories, files, bytes.
     assert place.hdfs("-count", place.url).output.split() == ["2", "2", "7", place.url]
@@ -147,7 +163,13 @@ def test_a_path_can_be_tested(place):
     place.write("full", "x")
     place.write("empty", "")
     place.hdfs("-mkdir", place / "dir")
-    codes = {"-e": (0, 0, 0, 1), "-f": (0, 0, 1, 1), "-d": (1, 1, 0, 1), "-z": (1, 0, 0, 1), "-s": (0, 1, 1, 1)}
+    codes = {
+        "-e": (0, 0, 0, 1),
+        "-f": (0, 0, 1, 1),
+        "-d": (1, 1, 0, 1),
+        "-z": (1, 0, 0, 1),
+        "-s": (0, 1, 1, 1),
+    }
     for option, expected in codes.items():
         for path, code in zip(("full", "empty", "dir", "none"), expected):
             place.hdfs("-test", option, place / path, code=code)
@@ -179,7 +201,10 @@ def test_patterns_select_files(place):
     for name in ("a1.txt", "a2.txt", "b1.txt"):
         place.write(name, name)
     assert place.hdfs("-cat", place / "a*.txt").output == "a1.txta2.txt"
-    assert place.hdfs("-ls", "-C", place / "{a1,b*}.txt").lines == [place / "a1.txt", place / "b1.txt"]
+    assert place.hdfs("-ls", "-C", place / "{a1,b*}.txt").lines == [
+        place / "a1.txt",
+        place / "b1.txt",
+    ]
 
 
 def test_modes_and_owners_stay_as_they_are(place):
@@ -201,9 +226,14 @@ def test_a_file_cannot_be_appended_to(place):
 
 def test_a_checksum_does_not_depend_on_blocks(place):
     from awscrt.checksums import crc32c
+
     place.write("file", "x" * 3_000_000)
     crc = crc32c(b"x" * 3_000_000)
-    assert place.hdfs("-checksum", place / "file").output.split() == [place / "file", "COMPOSITE-CRC32C", f"{crc:08x}"]
+    assert place.hdfs("-checksum", place / "file").output.split() == [
+        place / "file",
+        "COMPOSITE-CRC32C",
+        f"{crc:08x}",
+    ]
 
 
 def test_commands_that_are_not_supported_fail_at_once(place):

@@ -21,7 +21,9 @@ class Proxy(grpc.GenericRpcHandler):
     """Forwards the requests of clients to the data port, and can refuse one of them."""
 
     def __init__(self, address):
-        self.forward = grpc.insecure_channel(address, options=[("grpc.max_receive_message_length", -1)]).stream_stream(SEND)
+        self.forward = grpc.insecure_channel(
+            address, options=[("grpc.max_receive_message_length", -1)]
+        ).stream_stream(SEND)
         self.refuse(None, 0)
 
     def refuse(self, command, number):
@@ -48,7 +50,11 @@ def refusing(tmp_path_factory):
     server = OzoneServer(tmp_path_factory.mktemp("refusing"), ozone='data_host = "127.0.0.2"')
     server.start().wait_ready()
     proxy = Proxy(server.data_port)
-    listener = grpc.server(concurrent.futures.ThreadPoolExecutor(16), handlers=[proxy], options=[("grpc.max_receive_message_length", -1)])
+    listener = grpc.server(
+        concurrent.futures.ThreadPoolExecutor(16),
+        handlers=[proxy],
+        options=[("grpc.max_receive_message_length", -1)],
+    )
     listener.add_insecure_port(server.data_port.replace("127.0.0.1", "127.0.0.2"))
     listener.start()
     yield server, proxy
@@ -57,9 +63,14 @@ def refusing(tmp_path_factory):
 
 
 @pytest.mark.parametrize("release", ["2.2.0", "1.4.1"])
-@pytest.mark.parametrize("command, number", [(WRITE_CHUNK[0], 3), (PUT_BLOCK[0], 1), (PUT_BLOCK[0], 3)],
-                         ids=["a-chunk", "the-first-commit", "the-last-commit"])
-def test_a_file_is_complete_although_a_request_was_refused(refusing, driver, tmp_path, release, command, number):
+@pytest.mark.parametrize(
+    "command, number",
+    [(WRITE_CHUNK[0], 3), (PUT_BLOCK[0], 1), (PUT_BLOCK[0], 3)],
+    ids=["a-chunk", "the-first-commit", "the-last-commit"],
+)
+def test_a_file_is_complete_although_a_request_was_refused(
+    refusing, driver, tmp_path, release, command, number
+):
     server, proxy = refusing
     token = write_token(server.binary, ROOT_KEYS, [server.rpc], tmp_path / "token")
     client = Client(driver, settings([server.rpc]), release, token=token)

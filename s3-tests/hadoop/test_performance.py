@@ -59,8 +59,11 @@ def test_transfers_reach_60_percent_of_the_speed_of_the_aws_cli(server, hdfs, tm
         os.fsync(file)
 
     def aws(*paths):
-        subprocess.run([sys.executable, "-m", "awscli", "s3", "cp", "--only-show-errors", *paths],
-                       env=environment(server.endpoint, ROOT_KEYS), check=True)
+        subprocess.run(
+            [sys.executable, "-m", "awscli", "s3", "cp", "--only-show-errors", *paths],
+            env=environment(server.endpoint, ROOT_KEYS),
+            check=True,
+        )
 
     def download(*command):
         taken = seconds(*command, target)
@@ -71,12 +74,15 @@ def test_transfers_reach_60_percent_of_the_speed_of_the_aws_cli(server, hdfs, tm
     # The start of Python does not count either.
     start = min(seconds(aws, empty, f"s3://{BUCKET}/empty") for _ in range(2))
     # Each client reads what the other one has written.
-    rounds = [{
-        "hdfs put": seconds(hdfs, "-put", source, f"{URL}/hdfs-{number}"),
-        "aws put": seconds(aws, source, f"s3://{BUCKET}/aws-{number}") - start,
-        "hdfs get": download(hdfs, "-get", f"{URL}/aws-{number}"),
-        "aws get": download(aws, f"s3://{BUCKET}/hdfs-{number}") - start,
-    } for number in range(ROUNDS)]
+    rounds = [
+        {
+            "hdfs put": seconds(hdfs, "-put", source, f"{URL}/hdfs-{number}"),
+            "aws put": seconds(aws, source, f"s3://{BUCKET}/aws-{number}") - start,
+            "hdfs get": download(hdfs, "-get", f"{URL}/aws-{number}"),
+            "aws get": download(aws, f"s3://{BUCKET}/hdfs-{number}") - start,
+        }
+        for number in range(ROUNDS)
+    ]
     speeds = {name: [round(MEGABYTES / times[name]) for times in rounds] for name in rounds[0]}
     print(f"\nMB/s: {speeds}")
     median = {name: statistics.median(values) for name, values in speeds.items()}
@@ -89,7 +95,9 @@ async def create_files(server, directory):
     size = 100
     batches = (range(first, min(first + size, FILES)) for first in range(0, FILES, size))
     request = f"PUT /{BUCKET}/{directory}/%07d HTTP/1.1\r\n"
-    request += f"x-amz-copy-source: {BUCKET}/original\r\nHost: 127.0.0.1\r\nContent-Length: 0\r\n\r\n"
+    request += (
+        f"x-amz-copy-source: {BUCKET}/original\r\nHost: 127.0.0.1\r\nContent-Length: 0\r\n\r\n"
+    )
 
     async def send():
         reader, writer = await asyncio.open_connection("127.0.0.1", server.s3_port)
@@ -100,6 +108,7 @@ async def create_files(server, directory):
                 assert head.startswith(b"HTTP/1.1 200"), head
                 await reader.readuntil(b"</CopyObjectResult>")
         writer.close()
+
     await asyncio.gather(*(send() for _ in range(128)))
 
 
@@ -109,13 +118,19 @@ def test_a_huge_directory_is_moved_and_deleted_as_fast_as_an_empty_one(server, h
         return json.loads(shown.stdout)["usage"]["objects"]
 
     def move_and_delete(name):
-        return (seconds(hdfs, "-mv", f"{URL}/{name}", f"{URL}/moved"),
-                seconds(hdfs, "-rm", "-r", f"{URL}/moved"))
+        return (
+            seconds(hdfs, "-mv", f"{URL}/{name}", f"{URL}/moved"),
+            seconds(hdfs, "-rm", "-r", f"{URL}/moved"),
+        )
 
     s3 = boto(server.endpoint, ROOT_KEYS)
     hdfs("-mkdir", *(f"{URL}/{name}" for name in ("warm-up", "empty", "full")))
-    public = {"Effect": "Allow", "Principal": "*", "Action": "s3:*",
-              "Resource": f"arn:aws:s3:::{BUCKET}/*"}
+    public = {
+        "Effect": "Allow",
+        "Principal": "*",
+        "Action": "s3:*",
+        "Resource": f"arn:aws:s3:::{BUCKET}/*",
+    }
     s3.put_bucket_policy(Bucket=BUCKET, Policy=json.dumps({"Statement": [public]}))
     s3.put_object(Bucket=BUCKET, Key="original", Body=b"x")
     creating = seconds(asyncio.run, create_files(server, "full"))

@@ -19,7 +19,9 @@ from harness.ozone_messages import OpenFile, encode, token_of
 HERE = pathlib.Path(__file__).parent
 DIFFERENCES = tomllib.loads((HERE / "differences.toml").read_text())
 # Times, ids, addresses and error messages differ in every run, so the tests do not compare them.
-VOLATILE = re.compile(r"^(cmdType|success|traceID|message)$|\.(pipeline|token)\.|(Time|ID|Id|hostname|errorMsg|servicePorts.value)$")
+VOLATILE = re.compile(
+    r"^(cmdType|success|traceID|message)$|\.(pipeline|token)\.|(Time|ID|Id|hostname|errorMsg|servicePorts.value)$"
+)
 # Clients do not distinguish a missing field from one with these values.
 DEFAULTS = {"0", "false", '""'}
 # The start of a message, its end, or a field.
@@ -47,7 +49,11 @@ def fields(text):
 
 def facts(text):
     """Returns the fields that can be compared, and how often each occurs."""
-    return collections.Counter(field for field in fields(text) if not VOLATILE.search(field[0]) and field[1] not in DEFAULTS)
+    return collections.Counter(
+        field
+        for field in fields(text)
+        if not VOLATILE.search(field[0]) and field[1] not in DEFAULTS
+    )
 
 
 class Written(OpenFile):
@@ -58,7 +64,10 @@ class Written(OpenFile):
         self.address, self.session = address, int(values["ID"])
         token = "keyInfo.keyLocationList.keyLocations.token."
         # Text format has the same escape sequences as Python.
-        parts = [ast.literal_eval("b" + values[token + name]) for name in ("identifier", "password", "kind", "service")]
+        parts = [
+            ast.literal_eval("b" + values[token + name])
+            for name in ("identifier", "password", "kind", "service")
+        ]
         self.token = token_of({6: encode(dict(enumerate(parts, 1)))})
         if size > 0:
             assert (self.write(0, 0, b"x" * size), self.put_block(0, size)) == (1, 1)
@@ -74,7 +83,9 @@ def responses(admin, server):
     for name, request, _ in recorded():
         size = int((re.search(r"dataSize: (\d+)", request) or "00")[1])
         if file is not None:
-            request = string.Template(request).substitute(session=file.session, location=file.location(size))
+            request = string.Template(request).substitute(
+                session=file.session, location=file.location(size)
+            )
         found[name] = admin.message(request)
         if re.search(r"Response \{\s*keyInfo \{.*\sID: ", found[name], re.DOTALL):
             file = Written(server.data_port, found[name], size)
@@ -84,19 +95,32 @@ def responses(admin, server):
 def test_responses_differ_only_where_the_list_says_so(responses):
     unexpected, used = [], set()
     for name, _, expected in recorded():
-        missing, added = facts(expected) - facts(responses[name]), facts(responses[name]) - facts(expected)
+        missing, added = (
+            facts(expected) - facts(responses[name]),
+            facts(responses[name]) - facts(expected),
+        )
         if name in DIFFERENCES["responses"] and (missing or added):
             used.add(name)
-            status = re.match(r"([A-Z_]+): |", DIFFERENCES["responses"][name])[1] or dict(fields(expected))["status"]
+            status = (
+                re.match(r"([A-Z_]+): |", DIFFERENCES["responses"][name])[1]
+                or dict(fields(expected))["status"]
+            )
             missing, added = {("status", status)} - set(fields(responses[name])), ()
-        for sign, (path, value) in [*(("-", field) for field in missing), *(("+", field) for field in added)]:
-            entry = next((entry for entry in DIFFERENCES["fields"] if re.search(rf"\b{entry}\b", path)), None)
+        for sign, (path, value) in [
+            *(("-", field) for field in missing),
+            *(("+", field) for field in added),
+        ]:
+            entry = next(
+                (entry for entry in DIFFERENCES["fields"] if re.search(rf"\b{entry}\b", path)), None
+            )
             used.add(entry)
             if entry is None:
                 unexpected.append(f"{name}: {sign} {path}: {value}")
     assert not unexpected, "\n".join(unexpected)
     unused = {*DIFFERENCES["responses"], *DIFFERENCES["fields"]} - used
-    assert not unused, f"these responses do not differ any more; remove them from differences.toml: {unused}"
+    assert not unused, (
+        f"these responses do not differ any more; remove them from differences.toml: {unused}"
+    )
 
 
 @pytest.mark.parametrize("layout", ["fso", "flat"])
@@ -108,8 +132,18 @@ def test_short_listings_have_names_and_sizes(admin, buckets, s3, layout):
 
     def names_and_sizes(request):
         return re.findall(r'keyName: "(.*/\w)"\s+dataSize: (\d+)', admin.message(request))
+
     place = f'volumeName: "s3v" bucketName: "{bucket}"'
     expected = [(f"{folder}/a", "3"), (f"{folder}/b", "1")]
-    assert names_and_sizes(f'cmdType: ListKeysLight listKeysRequest {{ {place} prefix: "{folder}/" count: 10 }}') == expected
-    arguments = f'keyArgs {{ {place} keyName: "{folder}" }} recursive: false startKey: "" numEntries: 10'
-    assert names_and_sizes(f"cmdType: ListStatusLight listStatusRequest {{ {arguments} }}") == expected
+    assert (
+        names_and_sizes(
+            f'cmdType: ListKeysLight listKeysRequest {{ {place} prefix: "{folder}/" count: 10 }}'
+        )
+        == expected
+    )
+    arguments = (
+        f'keyArgs {{ {place} keyName: "{folder}" }} recursive: false startKey: "" numEntries: 10'
+    )
+    assert (
+        names_and_sizes(f"cmdType: ListStatusLight listStatusRequest {{ {arguments} }}") == expected
+    )

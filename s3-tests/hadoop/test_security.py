@@ -25,7 +25,12 @@ def private(server):
 def test_a_token_gives_the_permissions_of_its_access_key(login, private):
     assert login(ALICES).hdfs("-cat", f"{private}/file").output == "secret"
     bob = login(BOBS)
-    for words in (("-ls", private), ("-cat", f"{private}/file"), ("-rm", f"{private}/file"), ("-mkdir", f"{private}/dir")):
+    for words in (
+        ("-ls", private),
+        ("-cat", f"{private}/file"),
+        ("-rm", f"{private}/file"),
+        ("-mkdir", f"{private}/dir"),
+    ):
         assert bob.hdfs(*words, code=1).output == ""
     assert login(ALICES).hdfs("-ls", "-C", private).lines == [f"{private}/file"]
 
@@ -34,7 +39,9 @@ def test_a_token_ends_with_its_access_key(server, login, private):
     iam = boto(server.endpoint, ALICES, service="iam")
     name = new_name("user")
     iam.create_user(UserName=name)
-    iam.attach_user_policy(UserName=name, PolicyArn="arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess")
+    iam.attach_user_policy(
+        UserName=name, PolicyArn="arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess"
+    )
     pair = iam.create_access_key(UserName=name)["AccessKey"]
     client = login((pair["AccessKeyId"], pair["SecretAccessKey"]))
     assert client.hdfs("-cat", f"{private}/file").output == "secret"
@@ -61,12 +68,16 @@ def test_a_claimed_user_without_a_token_is_refused(server, driver, private, user
 
 
 def test_the_configuration_can_admit_users_without_a_token(driver, tmp_path):
-    server = OzoneServer(tmp_path / "server", ozone=f'simple_users = {{ spark = "{ALICE.access_key}" }}')
+    server = OzoneServer(
+        tmp_path / "server", ozone=f'simple_users = {{ spark = "{ALICE.access_key}" }}'
+    )
     server.start().wait_ready()
     try:
         url = f"ofs://{SERVICE}/s3v/simple"
         boto(server.endpoint, ALICES).create_bucket(Bucket="simple")
-        spark, other = (Client(driver, settings([server.rpc]), user=user) for user in ("spark", "other"))
+        spark, other = (
+            Client(driver, settings([server.rpc]), user=user) for user in ("spark", "other")
+        )
         spark.hdfs("-touchz", f"{url}/file")
         assert spark.hdfs("-ls", "-C", url).lines == [f"{url}/file"]
         assert "the user other has no token" in other.hdfs("-ls", url, code=1).errors
@@ -75,7 +86,9 @@ def test_the_configuration_can_admit_users_without_a_token(driver, tmp_path):
 
 
 @pytest.mark.parametrize("release", ["2.2.0", "1.4.1"])
-def test_a_delegation_token_acts_for_its_user_until_it_is_canceled(clients, server, driver, buckets, tmp_path, release):
+def test_a_delegation_token_acts_for_its_user_until_it_is_canceled(
+    clients, server, driver, buckets, tmp_path, release
+):
     admin, token = clients[release], tmp_path / "token"
     # `ozone sh` has these commands only if security is enabled.
     secure = {"ozone.security.enabled": "true"}
@@ -93,12 +106,15 @@ def test_contents_can_be_sent_over_tls(driver, tmp_path):
     for name in ("one.pem", "one.key"):
         shutil.copy(pairs / name, tmp_path)
         (tmp_path / name).chmod(0o600)
-    server = OzoneServer(tmp_path / "server", ozone=f'''
-ca_file = "{pairs / 'ca.pem'}"
+    server = OzoneServer(
+        tmp_path / "server",
+        ozone=f'''
+ca_file = "{pairs / "ca.pem"}"
 [ozone.tls]
-cert_file = "{tmp_path / 'one.pem'}"
-key_file = "{tmp_path / 'one.key'}"
-''')
+cert_file = "{tmp_path / "one.pem"}"
+key_file = "{tmp_path / "one.key"}"
+''',
+    )
     server.start().wait_ready()
     try:
         token = write_token(server.binary, ROOT_KEYS, [server.rpc], tmp_path / "token")
@@ -112,7 +128,12 @@ key_file = "{tmp_path / 'one.key'}"
         assert (tmp_path / "target").read_bytes() == source.read_bytes()
         # A client that does not use TLS cannot read the file.
         plain = Client(driver, settings([server.rpc]), token=token)
-        plain.hdfs("-cat", f"{url}/file", code=1, settings={"ozone.client.read.max.retries": 1, "ozone.client.read.retry.interval": 0})
+        plain.hdfs(
+            "-cat",
+            f"{url}/file",
+            code=1,
+            settings={"ozone.client.read.max.retries": 1, "ozone.client.read.retry.interval": 0},
+        )
     finally:
         server.kill()
 
@@ -131,4 +152,7 @@ def test_repeated_slashes_count_as_one(admin, buckets, tmp_path):
     (tmp_path / "file").write_text("x")
     name, url = new_name("slashes"), f"ofs://{SERVICE}/s3v/{buckets['fso']}"
     admin.sh("key", "put", f"/s3v/{buckets['fso']}/{name}//a///b", tmp_path / "file")
-    assert admin.hdfs("-ls", "-R", "-C", f"{url}/{name}").lines == [f"{url}/{name}/a", f"{url}/{name}/a/b"]
+    assert admin.hdfs("-ls", "-R", "-C", f"{url}/{name}").lines == [
+        f"{url}/{name}/a",
+        f"{url}/{name}/a/b",
+    ]

@@ -34,12 +34,23 @@ def test_volumes_are_created_listed_and_deleted(client, volume):
     client.sh("volume", "info", volume, code=255)
 
 
-@pytest.mark.parametrize("option, shown", [
-    ("fso", "FILE_SYSTEM_OPTIMIZED"), ("obs", "LEGACY"), ("legacy", "LEGACY"), (None, "FILE_SYSTEM_OPTIMIZED")])
+@pytest.mark.parametrize(
+    "option, shown",
+    [
+        ("fso", "FILE_SYSTEM_OPTIMIZED"),
+        ("obs", "LEGACY"),
+        ("legacy", "LEGACY"),
+        (None, "FILE_SYSTEM_OPTIMIZED"),
+    ],
+)
 def test_a_bucket_has_the_requested_layout(client, volume, option, shown):
     client.sh("bucket", "create", *(["--layout", option] if option else []), f"{volume}/bucket")
     info = client.sh("bucket", "info", f"{volume}/bucket").json
-    assert (info["name"], info["volumeName"], info["bucketLayout"]) == ("bucket", volume.strip("/"), shown)
+    assert (info["name"], info["volumeName"], info["bucketLayout"]) == (
+        "bucket",
+        volume.strip("/"),
+        shown,
+    )
     assert [entry["name"] for entry in client.sh("bucket", "list", volume).json] == ["bucket"]
 
 
@@ -53,7 +64,9 @@ def test_keys_are_written_read_renamed_and_deleted(client, buckets, tmp_path, la
     client.sh("key", "rename", bucket, f"{name}/a", f"{name}/b")
     client.sh("key", "get", f"{bucket}/{name}/b", target)
     assert target.read_bytes() == source.read_bytes()
-    assert f"{name}/b" in [entry["name"] for entry in client.sh("key", "list", "--prefix", name, bucket).json]
+    assert f"{name}/b" in [
+        entry["name"] for entry in client.sh("key", "list", "--prefix", name, bucket).json
+    ]
     client.sh("key", "delete", f"{bucket}/{name}/b")
     client.sh("key", "info", f"{bucket}/{name}/b", code=255)
 
@@ -68,7 +81,9 @@ def test_a_quota_stops_all_clients(client, volume, tmp_path):
     client.sh("key", "put", f"{bucket}/a", source)
     assert "QUOTA_EXCEEDED" in client.sh("key", "put", f"{bucket}/b", source, code=255).errors
     client.hdfs("-put", source, f"ofs://{SERVICE}{bucket}/b", code=1)
-    assert client.hdfs("-ls", "-C", f"ofs://{SERVICE}{bucket}").lines == [f"ofs://{SERVICE}{bucket}/a"]
+    assert client.hdfs("-ls", "-C", f"ofs://{SERVICE}{bucket}").lines == [
+        f"ofs://{SERVICE}{bucket}/a"
+    ]
     assert client.sh("bucket", "info", bucket).json["usedBytes"] == 700_000
     client.sh("bucket", "clrquota", "--space-quota", bucket)
     client.sh("key", "put", f"{bucket}/b", source)
@@ -90,7 +105,9 @@ def test_an_acl_gives_another_user_access(client, login, buckets, tmp_path):
     bob.hdfs("-ls", url, code=1)
     client.sh("bucket", "addacl", "--acl", f"user:{BOB.id}:rl", place)
     entries = client.sh("bucket", "getacl", place).json
-    assert [entry["aclList"] for entry in entries if BOB.account in entry["name"]] == [["READ", "LIST"]]
+    assert [entry["aclList"] for entry in entries if BOB.account in entry["name"]] == [
+        ["READ", "LIST"]
+    ]
     bob.hdfs("-ls", url)
     client.sh("bucket", "removeacl", "--acl", f"user:{BOB.id}:rl", place)
     bob.hdfs("-ls", url, code=1)

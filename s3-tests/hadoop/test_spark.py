@@ -10,10 +10,15 @@ from spark import run_job
 @pytest.mark.timeout(600)
 def test_partitioned_tables_are_written_and_read(admin, buckets, s3, tmp_path):
     table = new_name("table")
-    run_job(admin, [f"ofs://{SERVICE}/s3v/{bucket}/{table}" for bucket in buckets.values()], tmp_path)
+    run_job(
+        admin, [f"ofs://{SERVICE}/s3v/{bucket}/{table}" for bucket in buckets.values()], tmp_path
+    )
     # S3 clients see the same tables, and no temporary files are left.
     for bucket in buckets.values():
-        keys = [entry["Key"] for entry in s3.list_objects_v2(Bucket=bucket, Prefix=f"{table}/")["Contents"]]
+        keys = [
+            entry["Key"]
+            for entry in s3.list_objects_v2(Bucket=bucket, Prefix=f"{table}/")["Contents"]
+        ]
         files = [key for key in keys if key.endswith(".parquet")]
         assert {key for key in keys if not key.endswith("/")} - set(files) == {f"{table}/_SUCCESS"}
         assert {key.split("/")[1] for key in files} == {f"day={day}" for day in range(7)}

@@ -53,15 +53,29 @@ def values(name, before, after):
 
 def firing(before, after):
     """Returns the names of the alerts that fire at any point, without the common prefix."""
-    series = [{"series": name, "values": values(name, before.get(name), after.get(name))} for name in before | after]
+    series = [
+        {"series": name, "values": values(name, before.get(name), after.get(name))}
+        for name in before | after
+    ]
     fired = 'max by (alertname) (max_over_time(ALERTS{alertstate="firing"}[4h]))'
     interval = f"{INTERVAL}m"
-    test = {"interval": interval, "input_series": series,
-            "promql_expr_test": [{"expr": fired, "eval_time": f"{INTERVAL * SCRAPES}m", "exp_samples": []}]}
+    test = {
+        "interval": interval,
+        "input_series": series,
+        "promql_expr_test": [
+            {"expr": fired, "eval_time": f"{INTERVAL * SCRAPES}m", "exp_samples": []}
+        ],
+    }
     with tempfile.TemporaryDirectory() as folder:
         path = pathlib.Path(folder) / "test.json"
-        path.write_text(json.dumps({"rule_files": [str(RULES)], "evaluation_interval": interval, "tests": [test]}))
-        done = subprocess.run(["promtool", "test", "rules", path], capture_output=True, text=True, timeout=60)
+        path.write_text(
+            json.dumps(
+                {"rule_files": [str(RULES)], "evaluation_interval": interval, "tests": [test]}
+            )
+        )
+        done = subprocess.run(
+            ["promtool", "test", "rules", path], capture_output=True, text=True, timeout=60
+        )
     output = done.stdout + done.stderr
     # The test file expects no alerts, so promtool fails and prints those that fire.
     assert done.returncode == 0 or "got:" in output, output

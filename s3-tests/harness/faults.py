@@ -32,7 +32,10 @@ def library():
     folder = tempfile.TemporaryDirectory(prefix="trioxide-faults-")
     library.folder = folder
     path = pathlib.Path(folder.name) / "faults.so"
-    subprocess.run(["cc", "-O2", "-Wall", "-Werror", "-shared", "-fPIC", "-o", path, SOURCE, "-ldl"], check=True)
+    subprocess.run(
+        ["cc", "-O2", "-Wall", "-Werror", "-shared", "-fPIC", "-o", path, SOURCE, "-ldl"],
+        check=True,
+    )
     return path
 
 
@@ -87,14 +90,19 @@ class Faults:
         `sync_delay` is a number of seconds that is added to each sync. With `ignore_syncs`, syncs
         succeed without storing anything.
         """
-        faults = {SYNC_ERROR: sync, WRITE_ERROR: write, READ_ERROR: read, SYNC_DELAY_MS: round(sync_delay * 1000),
-                  IGNORE_SYNCS: int(ignore_syncs)}
+        faults = {
+            SYNC_ERROR: sync,
+            WRITE_ERROR: write,
+            READ_ERROR: read,
+            SYNC_DELAY_MS: round(sync_delay * 1000),
+            IGNORE_SYNCS: int(ignore_syncs),
+        }
         # Turn the faults off while the path changes, so that no other file is affected.
         for slot in faults:
             self.set(slot, 0)
         room = 8 * (SLOTS - DISK_PATH)
         text = path.encode()
         assert len(text) < room, "the path is too long"
-        self._slots[8 * DISK_PATH:] = text.ljust(room, b"\0")
+        self._slots[8 * DISK_PATH :] = text.ljust(room, b"\0")
         for slot, value in faults.items():
             self.set(slot, value)

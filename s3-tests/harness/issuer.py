@@ -45,12 +45,29 @@ class Issuer:
         if path == "/realm/.well-known/openid-configuration":
             return {"issuer": self.url, "jwks_uri": f"{self.url}/keys"}
         if path == "/realm/keys":
-            return {"keys": [{"kty": "RSA", "kid": "one", "alg": "RS256", "use": "sig", "n": number(self.public.n), "e": number(self.public.e)}]}
+            return {
+                "keys": [
+                    {
+                        "kty": "RSA",
+                        "kid": "one",
+                        "alg": "RS256",
+                        "use": "sig",
+                        "n": number(self.public.n),
+                        "e": number(self.public.e),
+                    }
+                ]
+            }
         return None
 
     def token(self, key=None, headers=None, secret=None, **claims):
         now = int(time.time())
-        claims = {"iss": self.url, "sub": "ada", "aud": "store", "iat": now, "exp": now + 600} | claims
+        claims = {
+            "iss": self.url,
+            "sub": "ada",
+            "aud": "store",
+            "iat": now,
+            "exp": now + 600,
+        } | claims
         claims = {name: value for name, value in claims.items() if value is not None}
         head = {"alg": "HS256" if secret else "RS256", "typ": "JWT", "kid": "one"} | (headers or {})
         signed = f"{b64(head)}.{b64(claims)}"

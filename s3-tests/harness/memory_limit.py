@@ -21,7 +21,11 @@ def _hierarchies():
     for line in pathlib.Path("/proc/self/cgroup").read_text().splitlines():
         _, controllers, group = line.split(":", 2)
         for _, mount, kind, options, *_ in mounts:
-            if kind == "cgroup" and "memory" in controllers.split(",") and "memory" in options.split(","):
+            if (
+                kind == "cgroup"
+                and "memory" in controllers.split(",")
+                and "memory" in options.split(",")
+            ):
                 yield pathlib.Path(mount) / group.lstrip("/"), "memory.limit_in_bytes"
             if kind == "cgroup2" and not controllers:
                 yield pathlib.Path(mount) / group.lstrip("/"), "memory.max"

@@ -35,7 +35,13 @@ def encode(fields):
             if isinstance(value, int):
                 encoded += varint(tag << 3) + varint(value)
             else:
-                value = encode(value) if isinstance(value, dict) else value.encode() if isinstance(value, str) else value
+                value = (
+                    encode(value)
+                    if isinstance(value, dict)
+                    else value.encode()
+                    if isinstance(value, str)
+                    else value
+                )
                 encoded += varint(tag << 3 | 2) + with_length(value)
     return encoded
 
@@ -50,7 +56,7 @@ def take_varint(data):
     for at, byte in enumerate(data):
         number |= (byte & 127) << 7 * at
         if byte < 128:
-            return number, data[at + 1:]
+            return number, data[at + 1 :]
     raise EOFError
 
 
@@ -103,7 +109,11 @@ class Om:
     def call(self, command, request, read=decode):
         """Returns the status of the response and the command's reply, decoded by `read`."""
         self.calls += 1
-        self._send(2 * self.calls, {1: "submitRequest", 2: PROTOCOL, 3: 1}, {1: command, 3: "test", command: request})
+        self._send(
+            2 * self.calls,
+            {1: "submitRequest", 2: PROTOCOL, 3: 1},
+            {1: command, 3: "test", command: request},
+        )
         frame = self._receive(struct.unpack(">I", self._receive(4))[0])
         length, frame = take_varint(frame)
         _, response = take_varint(frame[length:])
@@ -119,7 +129,12 @@ def token_of(location):
         # Hadoop encodes a length of up to 127 in one byte, and a larger one as a byte count and the
         # bytes.
         size = (len(data).bit_length() + 7) // 8
-        return (bytes([len(data)]) if len(data) < 128 else bytes([144 - size]) + len(data).to_bytes(size, "big")) + data
+        return (
+            bytes([len(data)])
+            if len(data) < 128
+            else bytes([144 - size]) + len(data).to_bytes(size, "big")
+        ) + data
+
     return base64.urlsafe_b64encode(b"".join(field(fields[tag]) for tag in (1, 2, 3, 4))).decode()
 
 
@@ -131,22 +146,41 @@ def request_unread_chunks(om, data_address, bucket, key, length, count):
     location = decode(decode(decode(found[1])[7])[2])
     block = decode(decode(location[1])[1])
     request = {1: block, 2: {1: "chunk", 2: 0, 3: length, 5: {1: 1, 2: 0}}}
-    message = encode({1: READ_CHUNK[0], 3: "1", 4: "datanode", 23: token_of(location), READ_CHUNK[1]: request})
+    message = encode(
+        {1: READ_CHUNK[0], 3: "1", 4: "datanode", 23: token_of(location), READ_CHUNK[1]: request}
+    )
 
     def frame(kind, flags, stream, payload):
-        return struct.pack(">I", len(payload))[1:] + bytes([kind, flags]) + struct.pack(">I", stream) + payload
+        return (
+            struct.pack(">I", len(payload))[1:]
+            + bytes([kind, flags])
+            + struct.pack(">I", stream)
+            + payload
+        )
 
     def header(name, value):
         return b"\0" + bytes([len(name)]) + name + bytes([len(value)]) + value
 
-    head = b"".join(header(*field) for field in [
-        (b":method", b"POST"), (b":scheme", b"http"), (b":path", SEND.encode()), (b":authority", b"datanode"),
-        (b"content-type", b"application/grpc"), (b"te", b"trailers")])
+    head = b"".join(
+        header(*field)
+        for field in [
+            (b":method", b"POST"),
+            (b":scheme", b"http"),
+            (b":path", SEND.encode()),
+            (b":authority", b"datanode"),
+            (b"content-type", b"application/grpc"),
+            (b"te", b"trailers"),
+        ]
+    )
     host, port = data_address.split(":")
     connection = socket.create_connection((host, int(port)), timeout=30)
     # HTTP/2 setting 4 is the initial flow-control window: how many bytes the client accepts for
     # each response.
-    connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0, struct.pack(">HI", 4, 0)) + frame(4, 1, 0, b""))
+    connection.sendall(
+        b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+        + frame(4, 0, 0, struct.pack(">HI", 4, 0))
+        + frame(4, 1, 0, b"")
+    )
     for stream in range(1, 2 * count, 2):
         data = struct.pack(">BI", 0, len(message)) + message
         connection.sendall(frame(1, 4, stream, head) + frame(0, 1, stream, data))
@@ -173,10 +207,22 @@ class OpenFile:
         out."""
         kind, field = command
         message = encode({1: kind, 3: self.session, 4: "datanode", 23: self.token, field: request})
-        words = ["--http2-prior-knowledge", "--max-time", str(timeout), "--data-binary", "@-",
-                 "-H", "content-type: application/grpc", "-H", "te: trailers"]
-        done = subprocess.run(["curl", "--silent", *words, f"http://{self.address}{SEND}"],
-                              input=struct.pack(">BI", 0, len(message)) + message, capture_output=True)
+        words = [
+            "--http2-prior-knowledge",
+            "--max-time",
+            str(timeout),
+            "--data-binary",
+            "@-",
+            "-H",
+            "content-type: application/grpc",
+            "-H",
+            "te: trailers",
+        ]
+        done = subprocess.run(
+            ["curl", "--silent", *words, f"http://{self.address}{SEND}"],
+            input=struct.pack(">BI", 0, len(message)) + message,
+            capture_output=True,
+        )
         return decode(done.stdout[5:])[3] if done.returncode == 0 and len(done.stdout) > 5 else None
 
     def write(self, block, offset, data, **more):
@@ -196,5 +242,9 @@ class OpenFile:
 
     def commit(self, *lengths):
         """Closes the file with these block lengths, and returns the status."""
-        locations = [{1: {1: self.block(number)}, 3: 0, 4: length} for number, length in enumerate(lengths)]
-        return self.om.call(COMMIT_KEY, {1: self.args | {4: sum(lengths), 7: locations}, 2: self.session})[0]
+        locations = [
+            {1: {1: self.block(number)}, 3: 0, 4: length} for number, length in enumerate(lengths)
+        ]
+        return self.om.call(
+            COMMIT_KEY, {1: self.args | {4: sum(lengths), 7: locations}, 2: self.session}
+        )[0]

@@ -31,13 +31,18 @@ class User:
         The server computes it from the id (FNV-1a), and only tries another number if that one is
         taken.
         """
-        number = 0xcbf29ce484222325
+        number = 0xCBF29CE484222325
         for byte in self.id.encode():
-            number = (number ^ byte) * 0x100000001b3 % 2**64
+            number = (number ^ byte) * 0x100000001B3 % 2**64
         return str(10**11 + number % (9 * 10**11))
 
     def toml(self):
-        return "\n".join(["[[user]]"] + [f"{key} = {json.dumps(value)}" for key, value in vars(self).items()]) + "\n"
+        return (
+            "\n".join(
+                ["[[user]]"] + [f"{key} = {json.dumps(value)}" for key, value in vars(self).items()]
+            )
+            + "\n"
+        )
 
 
 ALICE = User(1, "alice")
@@ -49,7 +54,9 @@ def binary():
     path = os.environ.get("SUITE_BIN") or ROOT / "target" / "debug" / "trioxide"
     path = pathlib.Path(path).absolute()
     if not path.is_file():
-        raise FileNotFoundError(f"{path} does not exist; build it with `cargo build`, or set SUITE_BIN to a trioxide binary")
+        raise FileNotFoundError(
+            f"{path} does not exist; build it with `cargo build`, or set SUITE_BIN to a trioxide binary"
+        )
     return path
 
 
@@ -72,13 +79,29 @@ class Server(Process):
         self.binary = executable or binary()
         super().__init__(
             "server",
-            [self.binary, "server", "--config", self.config, "--data", self.data,
-             "--s3-addr", f"127.0.0.1:{self.s3_port}", "--admin-addr", f"127.0.0.1:{self.admin_port}"],
+            [
+                self.binary,
+                "server",
+                "--config",
+                self.config,
+                "--data",
+                self.data,
+                "--s3-addr",
+                f"127.0.0.1:{self.s3_port}",
+                "--admin-addr",
+                f"127.0.0.1:{self.admin_port}",
+            ],
             folder,
             # Most tests use plain HTTP, and by default the gateway refuses SSE-C over plain HTTP.
-            env={"TRIOXIDE_ROOT_ACCESS_KEY": ROOT_KEYS[0], "TRIOXIDE_ROOT_SECRET_KEY": ROOT_KEYS[1],
-                 "TRIOXIDE_GATEWAY_SSE_C_OVER_HTTP": "true", **(env or {})},
-            ready_url=self.admin + "/health/ready", cwd=folder)
+            env={
+                "TRIOXIDE_ROOT_ACCESS_KEY": ROOT_KEYS[0],
+                "TRIOXIDE_ROOT_SECRET_KEY": ROOT_KEYS[1],
+                "TRIOXIDE_GATEWAY_SSE_C_OVER_HTTP": "true",
+                **(env or {}),
+            },
+            ready_url=self.admin + "/health/ready",
+            cwd=folder,
+        )
 
     def admin_command(self, *arguments, keys=ROOT_KEYS, check=True):
         """Runs `trioxide admin --json …` and returns the finished process.
@@ -86,8 +109,13 @@ class Server(Process):
         Its stdout is one JSON document.
         """
         env = {**os.environ, "AWS_ACCESS_KEY_ID": keys[0], "AWS_SECRET_ACCESS_KEY": keys[1]}
-        run = subprocess.run([self.binary, "admin", "--endpoint", self.admin, "--json", *arguments],
-                             env=env, capture_output=True, text=True, timeout=60)
+        run = subprocess.run(
+            [self.binary, "admin", "--endpoint", self.admin, "--json", *arguments],
+            env=env,
+            capture_output=True,
+            text=True,
+            timeout=60,
+        )
         if check:
             assert run.returncode == 0, f"admin {arguments}: {run.stderr}"
         return run
@@ -104,7 +132,11 @@ class Server(Process):
         panicked."""
         assert self.alive(), f"the server exited during the tests:\n{self.log_tail(15)}"
         assert self.stop() == 0, f"the server did not stop cleanly:\n{self.log_tail(15)}"
-        panics = [line for line in self.log.read_text(errors="replace").splitlines() if "panicked at" in line]
+        panics = [
+            line
+            for line in self.log.read_text(errors="replace").splitlines()
+            if "panicked at" in line
+        ]
         assert not panics, panics
 
 
@@ -113,4 +145,8 @@ class OzoneServer(Server):
 
     def __init__(self, folder, ozone="", **options):
         self.rpc, self.data_port = (f"127.0.0.1:{free_port()}" for _ in range(2))
-        super().__init__(folder, config=f'[ozone]\nrpc_addr = "{self.rpc}"\ndata_addr = "{self.data_port}"\n{ozone}\n', **options)
+        super().__init__(
+            folder,
+            config=f'[ozone]\nrpc_addr = "{self.rpc}"\ndata_addr = "{self.data_port}"\n{ozone}\n',
+            **options,
+        )

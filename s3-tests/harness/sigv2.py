@@ -21,10 +21,21 @@ class SignerV2:
     def text(self, request, resource=None):
         """Returns the string to sign. `resource` replaces the path if the path does not contain the
         bucket."""
-        ours = sorted((name.lower(), value.strip()) for name, value in request.headers if name.lower().startswith("x-amz-"))
+        ours = sorted(
+            (name.lower(), value.strip())
+            for name, value in request.headers
+            if name.lower().startswith("x-amz-")
+        )
         date = "" if request.header("x-amz-date") else request.header("date") or ""
-        lines = [request.method, request.header("content-md5") or "", request.header("content-type") or "", date]
-        return "\n".join([*lines, *(f"{name}:{value}" for name, value in ours), resource or request.path])
+        lines = [
+            request.method,
+            request.header("content-md5") or "",
+            request.header("content-type") or "",
+            date,
+        ]
+        return "\n".join(
+            [*lines, *(f"{name}:{value}" for name, value in ours), resource or request.path]
+        )
 
     def sign(self, request, endpoint, moment=None, resource=None):
         """Adds the Authorization header and the headers that it requires.
@@ -37,4 +48,6 @@ class SignerV2:
             request.set("Content-Length", str(len(request.body)))
         if request.header("date") is None:
             request.set("Date", email.utils.formatdate(moment or time.time(), usegmt=True))
-        return request.set("Authorization", f"AWS {self.access_key}:{self.hmac(self.text(request, resource))}")
+        return request.set(
+            "Authorization", f"AWS {self.access_key}:{self.hmac(self.text(request, resource))}"
+        )

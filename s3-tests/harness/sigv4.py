@@ -72,7 +72,9 @@ class Signer:
     def canonical_request(self, request, signed, payload_hash):
         lines = [request.method, request.path, canonical_query(request.query)]
         for name in signed:
-            values = [" ".join(_text(value).split()) for n, value in request.headers if n.lower() == name]
+            values = [
+                " ".join(_text(value).split()) for n, value in request.headers if n.lower() == name
+            ]
             lines.append(f"{name}:{','.join(values)}")
         return "\n".join(lines + ["", ";".join(signed), payload_hash])
 
@@ -96,13 +98,25 @@ class Signer:
             request.set("x-amz-content-sha256", payload_hash or sha256(request.body))
         payload_hash = payload_hash or _text(request.header("x-amz-content-sha256"))
         if signed is None:
-            signed = sorted({n.lower() for n, _ in request.headers
-                             if n.lower() in ("host", "content-md5", "content-type") or n.lower().startswith("x-amz-")})
+            signed = sorted(
+                {
+                    n.lower()
+                    for n, _ in request.headers
+                    if n.lower() in ("host", "content-md5", "content-type")
+                    or n.lower().startswith("x-amz-")
+                }
+            )
         signature = self.mac(moment, self.string_to_sign(request, signed, payload_hash, moment))
-        request.set("Authorization", f"{ALGORITHM} Credential={self.access_key}/{self.scope(moment)}, "
-                                     f"SignedHeaders={';'.join(signed)}, Signature={signature}")
-        if (request.body or request.method in ("PUT", "POST")) and request.header("content-length") is None \
-                and request.header("transfer-encoding") is None:
+        request.set(
+            "Authorization",
+            f"{ALGORITHM} Credential={self.access_key}/{self.scope(moment)}, "
+            f"SignedHeaders={';'.join(signed)}, Signature={signature}",
+        )
+        if (
+            (request.body or request.method in ("PUT", "POST"))
+            and request.header("content-length") is None
+            and request.header("transfer-encoding") is None
+        ):
             request.set("Content-Length", str(len(request.body)))
         return request
 
@@ -114,11 +128,22 @@ class Signer:
         moment = moment or now()
         if request.header("host") is None:
             request.set("host", urlsplit(endpoint).netloc)
-        signed = signed or sorted(n.lower() for n, _ in request.headers if n.lower() == "host" or n.lower().startswith("x-amz-"))
-        parameters = [("X-Amz-Algorithm", ALGORITHM), ("X-Amz-Credential", f"{self.access_key}/{self.scope(moment)}"),
-                      ("X-Amz-Date", amz_date(moment)), ("X-Amz-Expires", str(expires)),
-                      ("X-Amz-SignedHeaders", ";".join(signed)), *extra]
-        added = "&".join(f"{name}={uri_encode(value)}" for name, value in parameters if value is not None)
+        signed = signed or sorted(
+            n.lower()
+            for n, _ in request.headers
+            if n.lower() == "host" or n.lower().startswith("x-amz-")
+        )
+        parameters = [
+            ("X-Amz-Algorithm", ALGORITHM),
+            ("X-Amz-Credential", f"{self.access_key}/{self.scope(moment)}"),
+            ("X-Amz-Date", amz_date(moment)),
+            ("X-Amz-Expires", str(expires)),
+            ("X-Amz-SignedHeaders", ";".join(signed)),
+            *extra,
+        ]
+        added = "&".join(
+            f"{name}={uri_encode(value)}" for name, value in parameters if value is not None
+        )
         request.query = f"{request.query}&{added}" if request.query else added
         signature = self.mac(moment, self.string_to_sign(request, signed, UNSIGNED, moment))
         request.query += f"&X-Amz-Signature={signature}"
@@ -128,7 +153,9 @@ class Signer:
 
     # --- aws-chunked ---
 
-    def streaming(self, request, endpoint, chunks, mode=STREAMING_SIGNED, trailer=(), moment=None, frame=None):
+    def streaming(
+        self, request, endpoint, chunks, mode=STREAMING_SIGNED, trailer=(), moment=None, frame=None
+    ):
         """Signs an upload in aws-chunked framing, in place.
 
         `chunks` contains the data of each chunk, and `trailer` contains (name, value) pairs.
@@ -136,8 +163,9 @@ class Signer:
         """
         moment = moment or now()
         request.set("x-amz-content-sha256", mode)
-        request.set("x-amz-decoded-content-length", str(sum(len(chunk) for chunk in chunks))) \
-            if request.header("x-amz-decoded-content-length") is None else None
+        request.set(
+            "x-amz-decoded-content-length", str(sum(len(chunk) for chunk in chunks))
+        ) if request.header("x-amz-decoded-content-length") is None else None
         if request.header("content-encoding") is None:
             request.set("content-encoding", "aws-chunked")
         if trailer and request.header("x-amz-trailer") is None:
@@ -158,8 +186,19 @@ class Signer:
         for chunk in [*chunks, b""]:
             extension = ""
             if signed:
-                previous = self.mac(moment, "\n".join(
-                    ["AWS4-HMAC-SHA256-PAYLOAD", amz_date(moment), self.scope(moment), previous, EMPTY_HASH, sha256(chunk)]))
+                previous = self.mac(
+                    moment,
+                    "\n".join(
+                        [
+                            "AWS4-HMAC-SHA256-PAYLOAD",
+                            amz_date(moment),
+                            self.scope(moment),
+                            previous,
+                            EMPTY_HASH,
+                            sha256(chunk),
+                        ]
+                    ),
+                )
                 extension = f";chunk-signature={previous}"
             # If there is a trailer, it follows the final empty chunk directly, without an empty
             # line in between.
@@ -173,8 +212,18 @@ class Signer:
         text = "".join(f"{name}:{value}\r\n" for name, value in trailer)
         if signed:
             hashed = sha256("".join(f"{name}:{value}\n" for name, value in trailer).encode())
-            signature = self.mac(moment, "\n".join(
-                ["AWS4-HMAC-SHA256-TRAILER", amz_date(moment), self.scope(moment), previous, hashed]))
+            signature = self.mac(
+                moment,
+                "\n".join(
+                    [
+                        "AWS4-HMAC-SHA256-TRAILER",
+                        amz_date(moment),
+                        self.scope(moment),
+                        previous,
+                        hashed,
+                    ]
+                ),
+            )
             text += f"x-amz-trailer-signature:{signature}\r\n"
         return (text + "\r\n").encode()
 
@@ -221,6 +270,7 @@ def xxhash(kind, data):
     """Computes an xxHash with AWS's own library, because implementing XXH3 would take a thousand
     lines."""
     from awscrt.checksums import XXHash
+
     checksum = getattr(XXHash, f"new_{kind}")()
     checksum.update(data)
     return base64.b64encode(checksum.finalize()).decode()
@@ -248,4 +298,10 @@ def content_md5(data):
 def put(bucket, key, body=b"", **headers):
     """Returns an unsigned PutObject request."""
     from .wire import path_of
-    return Request("PUT", path_of(bucket, key), headers=[(n.replace("_", "-"), v) for n, v in headers.items()], body=body)
+
+    return Request(
+        "PUT",
+        path_of(bucket, key),
+        headers=[(n.replace("_", "-"), v) for n, v in headers.items()],
+        body=body,
+    )

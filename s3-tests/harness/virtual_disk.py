@@ -32,7 +32,9 @@ class VirtualDisk:
         self._mount()
 
     def _mount(self):
-        subprocess.run(["mount", "-o", "loop", self.image, self.folder], check=True, capture_output=True)
+        subprocess.run(
+            ["mount", "-o", "loop", self.image, self.folder], check=True, capture_output=True
+        )
 
     def cut(self):
         """Loses all unsynced data. Until `restore`, every write and sync fails."""
@@ -66,7 +68,9 @@ class VirtualDisk:
 
     def unmount(self, within=20):
         deadline = time.monotonic() + within
-        while (done := subprocess.run(["umount", self.folder], capture_output=True, text=True)).returncode != 0:
+        while (
+            done := subprocess.run(["umount", self.folder], capture_output=True, text=True)
+        ).returncode != 0:
             assert time.monotonic() < deadline, done.stderr
             time.sleep(0.1)
 

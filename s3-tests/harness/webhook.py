@@ -94,5 +94,9 @@ class Receiver:
             return [event for event in self.events if event.get("Event") == "s3:TestEvent"]
 
     def await_seen(self, expected, timeout=30):
-        wait_until(lambda: set(expected) <= set(self.seen()), timeout, f"the events {expected} (received before the wait: {self.seen()})")
+        wait_until(
+            lambda: set(expected) <= set(self.seen()),
+            timeout,
+            f"the events {expected} (received before the wait: {self.seen()})",
+        )
         return self.seen()

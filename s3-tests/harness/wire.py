@@ -42,7 +42,9 @@ class Request:
 
     def set(self, name, value):
         """Sets a header, replacing all headers with the same name."""
-        self.headers = [(n, v) for n, v in self.headers if n.lower() != name.lower()] + [(name, value)]
+        self.headers = [(n, v) for n, v in self.headers if n.lower() != name.lower()] + [
+            (name, value)
+        ]
         return self
 
     def without(self, name):
@@ -56,7 +58,11 @@ class Request:
     def head_bytes(self):
         lines = [f"{self.method} {self.target} HTTP/1.1".encode("latin-1")]
         for name, value in self.headers:
-            lines.append(name.encode("latin-1") + b": " + (value if isinstance(value, bytes) else value.encode("utf-8")))
+            lines.append(
+                name.encode("latin-1")
+                + b": "
+                + (value if isinstance(value, bytes) else value.encode("utf-8"))
+            )
         return b"\r\n".join(lines) + b"\r\n\r\n"
 
     def to_bytes(self):

@@ -56,7 +56,10 @@ class Worker(threading.Thread):
         super().__init__(name=f"client-{number}", daemon=True)
         self.load, self.number = load, number
         self.rng = random.Random(f"{load.seed} {number}")
-        self.clients = [boto(endpoint, load.keys, retries=load.retries, read_timeout=20, connect_timeout=3) for endpoint in load.endpoints]
+        self.clients = [
+            boto(endpoint, load.keys, retries=load.retries, read_timeout=20, connect_timeout=3)
+            for endpoint in load.endpoints
+        ]
         self.turn = number
         self.made = 0
         self.generation = 0
@@ -116,9 +119,13 @@ class Worker(threading.Thread):
         upload_id = self.client.create_multipart_upload(**words)["UploadId"]
         parts = []
         for number, at in enumerate(range(0, len(body), PART), 1):
-            answer = self.client.upload_part(**words, UploadId=upload_id, PartNumber=number, Body=body[at:at + PART])
+            answer = self.client.upload_part(
+                **words, UploadId=upload_id, PartNumber=number, Body=body[at : at + PART]
+            )
             parts.append({"PartNumber": number, "ETag": answer["ETag"]})
-        self.client.complete_multipart_upload(**words, UploadId=upload_id, MultipartUpload={"Parts": parts})
+        self.client.complete_multipart_upload(
+            **words, UploadId=upload_id, MultipartUpload={"Parts": parts}
+        )
 
     def delete(self, key):
         value = self.values.setdefault(key, Value())
@@ -140,12 +147,20 @@ class Worker(threading.Thread):
             if error.response["Error"]["Code"] != "NoSuchKey":
                 raise
             if not value.allows(None):
-                raise Violation(f"{key} is missing; acknowledged with (generation, size) = {value.settled}") from None
+                raise Violation(
+                    f"{key} is missing; acknowledged with (generation, size) = {value.settled}"
+                ) from None
             return
         for possible in {value.settled} | value.open:
-            if possible is not None and len(body) == possible[1] and body == body_of(key, *possible):
+            if (
+                possible is not None
+                and len(body) == possible[1]
+                and body == body_of(key, *possible)
+            ):
                 return
-        raise Violation(f"{key} has wrong content ({len(body)} bytes); expected (generation, size) {value.settled} or one of {value.open}")
+        raise Violation(
+            f"{key} has wrong content ({len(body)} bytes); expected (generation, size) {value.settled} or one of {value.open}"
+        )
 
 
 class Workload:
@@ -155,7 +170,18 @@ class Workload:
     returned.
     """
 
-    def __init__(self, endpoints, keys, bucket, clients=8, sizes=SIZES, multipart=0.01, retries=4, seed=None, read_back=False):
+    def __init__(
+        self,
+        endpoints,
+        keys,
+        bucket,
+        clients=8,
+        sizes=SIZES,
+        multipart=0.01,
+        retries=4,
+        seed=None,
+        read_back=False,
+    ):
         self.endpoints, self.keys, self.bucket = endpoints, keys, bucket
         self.sizes, self.multipart, self.retries = sizes, multipart, retries
         self.read_back = read_back
@@ -176,7 +202,9 @@ class Workload:
         self.stopping.set()
         for worker in self.workers:
             worker.join(180)
-            assert not worker.is_alive(), f"{worker.name} is still waiting for a request after 180 s"
+            assert not worker.is_alive(), (
+                f"{worker.name} is still waiting for a request after 180 s"
+            )
         self.raise_violations()
         return self
 
@@ -190,7 +218,9 @@ class Workload:
     def longest_gap(self, since):
         """Returns the longest time after `since` without any acknowledged write."""
         times = [since] + sorted(at for at in self.times if at >= since)
-        return max((later - earlier for earlier, later in zip(times, times[1:])), default=float("inf"))
+        return max(
+            (later - earlier for earlier, later in zip(times, times[1:])), default=float("inf")
+        )
 
     def total(self):
         return len(self.times)
@@ -214,10 +244,16 @@ class Workload:
             for key, value in worker.values.items():
                 known.add(key)
                 worker.check(key, client)
-                if value.settled is not None and not value.open and (key, value.settled[1]) not in listed:
+                if (
+                    value.settled is not None
+                    and not value.open
+                    and (key, value.settled[1]) not in listed
+                ):
                     raise Violation(f"the listing lacks {key} with its size {value.settled[1]}")
                 if value.settled is None and not value.open and key in names:
                     raise Violation(f"the listing contains {key}, whose deletion was acknowledged")
         if names - known:
-            raise Violation(f"the listing contains keys that were never written: {sorted(names - known)[:5]}")
+            raise Violation(
+                f"the listing contains keys that were never written: {sorted(names - known)[:5]}"
+            )
         return len(known)

@@ -26,9 +26,24 @@ def podman(tmp_path_factory):
 def image(podman, tmp_path_factory):
     """Builds the image in the same way as `make image`, and returns its name."""
     context = tmp_path_factory.mktemp("image") / "context"
-    subprocess.run([sys.executable, ROOT / "deploy/image/context.py", "--bin", binary(), "--output", context], check=True)
-    podman.run("build", "--format", "docker", "--layers=false", "--build-arg", f"VERSION={VERSION}",
-               "--file", ROOT / "deploy/image/Containerfile", "--tag", "trioxide", context, timeout=300)
+    subprocess.run(
+        [sys.executable, ROOT / "deploy/image/context.py", "--bin", binary(), "--output", context],
+        check=True,
+    )
+    podman.run(
+        "build",
+        "--format",
+        "docker",
+        "--layers=false",
+        "--build-arg",
+        f"VERSION={VERSION}",
+        "--file",
+        ROOT / "deploy/image/Containerfile",
+        "--tag",
+        "trioxide",
+        context,
+        timeout=300,
+    )
     shutil.rmtree(context)
     return "trioxide"
 
@@ -39,10 +54,26 @@ def minio_images(podman, image, tmp_path_factory):
     if not shutil.which("busybox"):
         pytest.skip("busybox is missing (Debian: apt install busybox-static)")
     context = tmp_path_factory.mktemp("minio") / "context"
-    subprocess.run([sys.executable, ROOT / "deploy/image/minio.py", "--output", context], check=True)
+    subprocess.run(
+        [sys.executable, ROOT / "deploy/image/minio.py", "--output", context], check=True
+    )
     for name in ("minio", "mc"):
-        podman.run("build", "--format", "docker", "--layers=false", "--target", name, "--build-arg", f"BASE={image}",
-                   "--file", ROOT / "deploy/image/Containerfile.minio", "--tag", f"{image}:{name}", context, timeout=300)
+        podman.run(
+            "build",
+            "--format",
+            "docker",
+            "--layers=false",
+            "--target",
+            name,
+            "--build-arg",
+            f"BASE={image}",
+            "--file",
+            ROOT / "deploy/image/Containerfile.minio",
+            "--tag",
+            f"{image}:{name}",
+            context,
+            timeout=300,
+        )
     shutil.rmtree(context)
     return f"{image}:minio", f"{image}:mc"
 
@@ -76,8 +107,17 @@ def compose(podman, image, root_keys):
     port, console = free_port(), free_port()
 
     def run(*words):
-        podman.run("--file", ROOT / "deploy/compose/compose.yaml", *words, program="podman-compose",
-                   TRIOXIDE_S3_PORT=str(port), TRIOXIDE_CONSOLE_PORT=str(console), TRIOXIDE_BUCKETS="photos", **root_keys)
+        podman.run(
+            "--file",
+            ROOT / "deploy/compose/compose.yaml",
+            *words,
+            program="podman-compose",
+            TRIOXIDE_S3_PORT=str(port),
+            TRIOXIDE_CONSOLE_PORT=str(console),
+            TRIOXIDE_BUCKETS="photos",
+            **root_keys,
+        )
+
     run.endpoint, run.console = f"http://127.0.0.1:{port}", f"http://127.0.0.1:{console}"
     yield run
     run("down", "--volumes")
@@ -90,6 +130,13 @@ def wait_for(endpoint):
 def aws(endpoint, *words, text=None, timeout=60, keys=KEYS):
     """Runs aws-cli and returns its output."""
     program = pathlib.Path(sys.executable).parent / "aws"
-    done = subprocess.run([program, *words], env=environment(endpoint, keys), input=text, capture_output=True, text=True, timeout=timeout)
+    done = subprocess.run(
+        [program, *words],
+        env=environment(endpoint, keys),
+        input=text,
+        capture_output=True,
+        text=True,
+        timeout=timeout,
+    )
     assert done.returncode == 0, done.stderr
     return done.stdout

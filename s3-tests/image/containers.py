@@ -38,16 +38,34 @@ class Podman:
         runtime = 'runtime = "runc"' if shutil.which("runc") else ""
         settings.write_text(SETTINGS.format(folder=self.folder, runtime=runtime))
         # `vfs` works on every file system, but copies the whole image for each container.
-        storage.write_text(STORAGE.format(folder=self.folder, driver=os.environ.get("STORAGE_DRIVER", "vfs")))
-        inherited = {name: value for name, value in os.environ.items() if not name.startswith(("TRIOXIDE_", "MINIO_"))}
+        storage.write_text(
+            STORAGE.format(folder=self.folder, driver=os.environ.get("STORAGE_DRIVER", "vfs"))
+        )
+        inherited = {
+            name: value
+            for name, value in os.environ.items()
+            if not name.startswith(("TRIOXIDE_", "MINIO_"))
+        }
         # podman-compose is installed next to the Python that runs the tests.
         programs = f"{pathlib.Path(sys.executable).parent}:{os.environ['PATH']}"
-        self.env = inherited | {"CONTAINERS_CONF": str(settings), "CONTAINERS_STORAGE_CONF": str(storage), "PATH": programs}
+        self.env = inherited | {
+            "CONTAINERS_CONF": str(settings),
+            "CONTAINERS_STORAGE_CONF": str(storage),
+            "PATH": programs,
+        }
 
     def run(self, *words, program="podman", check=True, timeout=100, **env):
         """Runs a command and returns the finished process."""
-        done = subprocess.run([program, *map(str, words)], env=self.env | env, capture_output=True, text=True, timeout=timeout)
-        assert not check or done.returncode == 0, f"{program} {' '.join(map(str, words))}\n{done.stdout}{done.stderr}"
+        done = subprocess.run(
+            [program, *map(str, words)],
+            env=self.env | env,
+            capture_output=True,
+            text=True,
+            timeout=timeout,
+        )
+        assert not check or done.returncode == 0, (
+            f"{program} {' '.join(map(str, words))}\n{done.stdout}{done.stderr}"
+        )
         return done
 
     def inspect(self, kind, name):
@@ -69,13 +87,23 @@ class Container:
         self.endpoint = f"http://127.0.0.1:{port}"
         self.started = time.monotonic()
         named = [word for name, value in variables.items() for word in ("--env", f"{name}={value}")]
-        done = podman.run("run", "--detach", "--publish", f"127.0.0.1:{port}:{s3_port}", *named, *options, image, *command)
+        done = podman.run(
+            "run",
+            "--detach",
+            "--publish",
+            f"127.0.0.1:{port}:{s3_port}",
+            *named,
+            *options,
+            image,
+            *command,
+        )
         self.id = done.stdout.split()[-1]
 
     def wait_ready(self):
         def is_ready():
             assert self.state()["Running"], self.log()
             return http_get(self.endpoint + "/health/ready")[0] == 200
+
         wait_until(is_ready, 60, "the container is ready")
 
     def wait_exited(self):

@@ -22,10 +22,23 @@ class ComposeCluster:
         token = podman.run("run", "--rm", image, "token").stdout.split()[-1]
         ports = {f"TRIOXIDE_S3_PORT_{node}": str(port) for node, port in self.ports.items()}
         ports |= {f"TRIOXIDE_CONSOLE_PORT_{node}": str(free_port()) for node in NODES}
-        self.variables = {"TRIOXIDE_JOIN_TOKEN": token, "TRIOXIDE_IMAGE": image, "TRIOXIDE_BUCKETS": "photos", **ports, **variables}
+        self.variables = {
+            "TRIOXIDE_JOIN_TOKEN": token,
+            "TRIOXIDE_IMAGE": image,
+            "TRIOXIDE_BUCKETS": "photos",
+            **ports,
+            **variables,
+        }
 
     def compose(self, *words):
-        self.podman.run("--file", ROOT / "deploy/compose/cluster.yaml", *words, program="podman-compose", timeout=400, **self.variables)
+        self.podman.run(
+            "--file",
+            ROOT / "deploy/compose/cluster.yaml",
+            *words,
+            program="podman-compose",
+            timeout=400,
+            **self.variables,
+        )
 
     def endpoint(self, node):
         return f"http://127.0.0.1:{self.ports[node]}"
@@ -41,7 +54,12 @@ class ComposeCluster:
 
     def wait_healthy(self, node):
         for container in self.containers(node):
-            wait_until(lambda: self.is_healthy(container), RECOVERED_WITHIN, f"{container} is healthy", pause=1)
+            wait_until(
+                lambda: self.is_healthy(container),
+                RECOVERED_WITHIN,
+                f"{container} is healthy",
+                pause=1,
+            )
 
 
 @pytest.fixture(scope="module")
@@ -68,7 +86,11 @@ def kill_during_writes(cluster, container, endpoint):
 
     def wait_for_writes(count):
         expected = len(written) + count
-        wait_until(lambda: writer.done() or len(written) >= expected, count * RECOVERED_WITHIN, "aws-cli writes")
+        wait_until(
+            lambda: writer.done() or len(written) >= expected,
+            count * RECOVERED_WITHIN,
+            "aws-cli writes",
+        )
 
     with ThreadPoolExecutor() as pool:
         writer = pool.submit(write)
@@ -95,7 +117,15 @@ def test_writes_continue_when_any_container_is_killed(cluster, tmp_path):
             cluster.wait_healthy(node)
     for node in NODES:
         folder = tmp_path / str(node)
-        aws(cluster.endpoint(node), "s3", "cp", "--recursive", "s3://photos", folder, timeout=RECOVERED_WITHIN)
+        aws(
+            cluster.endpoint(node),
+            "s3",
+            "cp",
+            "--recursive",
+            "s3://photos",
+            folder,
+            timeout=RECOVERED_WITHIN,
+        )
         found = {path.name: path.read_text() for path in folder.iterdir()}
         assert {key: found.get(key) for key in written} == {key: key for key in written}
 
@@ -105,7 +135,15 @@ def test_a_cluster_survives_the_loss_of_any_node(cluster):
     written = {}
 
     def write(key, node):
-        aws(cluster.endpoint(node), "s3", "cp", "-", f"s3://photos/{key}", text=key, timeout=RECOVERED_WITHIN)
+        aws(
+            cluster.endpoint(node),
+            "s3",
+            "cp",
+            "-",
+            f"s3://photos/{key}",
+            text=key,
+            timeout=RECOVERED_WITHIN,
+        )
         written[key] = key
 
     write("before", 1)
@@ -119,6 +157,9 @@ def test_a_cluster_survives_the_loss_of_any_node(cluster):
         cluster.podman.run("start", *lost_containers)
         wait_for(cluster.endpoint(lost))
         cluster.wait_healthy(lost)
-        assert aws(cluster.endpoint(lost), "s3", "cp", f"s3://photos/without-node-{lost}", "-") == f"without-node-{lost}"
+        assert (
+            aws(cluster.endpoint(lost), "s3", "cp", f"s3://photos/without-node-{lost}", "-")
+            == f"without-node-{lost}"
+        )
     for key, text in written.items():
         assert aws(cluster.endpoint(1), "s3", "cp", f"s3://photos/{key}", "-") == text

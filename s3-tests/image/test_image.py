@@ -28,7 +28,10 @@ def test_the_image_is_small(podman, image):
 def test_the_image_has_labels_a_health_check_and_a_user_without_privileges(podman, image):
     shown = podman.inspect("image", image)
     assert shown["Config"]["User"] == "1000:1000"
-    assert set(shown["Config"]["ExposedPorts"]) == {"9878/tcp", "9888/tcp", "19878/tcp"} and "/data" in shown["Config"]["Volumes"]
+    assert (
+        set(shown["Config"]["ExposedPorts"]) == {"9878/tcp", "9888/tcp", "19878/tcp"}
+        and "/data" in shown["Config"]["Volumes"]
+    )
     assert shown["Labels"]["org.opencontainers.image.version"] == VERSION
     assert shown["Healthcheck"]["Test"] == ["CMD", "/usr/bin/trioxide", "health"]
 
@@ -62,8 +65,14 @@ def test_variables_alone_configure_a_server_within_seconds(start, root_keys):
 
 
 def test_the_variables_of_minio_start_a_server_on_port_9000(start):
-    container = start({"MINIO_ROOT_USER": MINIO_KEYS[0], "MINIO_ROOT_PASSWORD": MINIO_KEYS[1],
-                       "TRIOXIDE_GATEWAY_S3_ADDR": "0.0.0.0:9000"}, s3_port=9000)
+    container = start(
+        {
+            "MINIO_ROOT_USER": MINIO_KEYS[0],
+            "MINIO_ROOT_PASSWORD": MINIO_KEYS[1],
+            "TRIOXIDE_GATEWAY_S3_ADDR": "0.0.0.0:9000",
+        },
+        s3_port=9000,
+    )
     assert "using MINIO_ROOT_USER and MINIO_ROOT_PASSWORD" in container.log()
     assert http_get(container.endpoint + "/minio/health/live")[0] == 200
     boto(container.endpoint, MINIO_KEYS).create_bucket(Bucket="first")
@@ -74,8 +83,11 @@ def test_the_command_of_minio_selects_its_port_and_allows_every_origin(start):
     command = ["server", "/data", "--console-address", ":9001"]
     container = start(variables, command=command, s3_port=9000)
     boto(container.endpoint, MINIO_KEYS).create_bucket(Bucket="first")
-    headers = [("host", "minio"), ("origin", "http://app"),
-               ("access-control-request-method", "PUT")]
+    headers = [
+        ("host", "minio"),
+        ("origin", "http://app"),
+        ("access-control-request-method", "PUT"),
+    ]
     preflight = exchange(container.endpoint, Request("OPTIONS", "/first/key", headers=headers))
     assert preflight.header("access-control-allow-origin") == "*"
 
@@ -98,7 +110,9 @@ def test_there_is_no_default_key_pair_and_the_log_shows_a_new_one(start):
 def test_the_health_check_reports_whether_the_server_is_ready(podman, start):
     container = start()
     podman.run("healthcheck", "run", container.id)
-    unreachable = podman.run("exec", container.id, "trioxide", "health", "--endpoint", "http://127.0.0.1:7", check=False)
+    unreachable = podman.run(
+        "exec", container.id, "trioxide", "health", "--endpoint", "http://127.0.0.1:7", check=False
+    )
     assert unreachable.returncode == 1 and "cannot reach http://127.0.0.1:7" in unreachable.stderr
 
 
@@ -109,7 +123,14 @@ def test_an_invalid_variable_ends_the_container_with_a_message(start):
 
 
 def test_all_state_is_in_the_volume(podman, start, root_keys):
-    options = ["--read-only", "--read-only-tmpfs=false", "--cap-drop", "all", "--volume", "kept:/data"]
+    options = [
+        "--read-only",
+        "--read-only-tmpfs=false",
+        "--cap-drop",
+        "all",
+        "--volume",
+        "kept:/data",
+    ]
     first = start(root_keys, options=options)
     boto(first.endpoint, KEYS).create_bucket(Bucket="photos")
     podman.run("stop", "--time", "60", first.id)
@@ -122,9 +143,17 @@ def test_the_commands_in_the_documentation_work_as_printed(podman, image):
     port, name = free_port(), "documented"
     script = "\n".join(blocks(PAGE, "bash"))
     script = script.replace("make image\n", "").replace("--name trioxide", f"--name {name}")
-    script = script.replace("127.0.0.1:9878", f"127.0.0.1:{port}").replace("127.0.0.1:9888", f"127.0.0.1:{free_port()}")
+    script = script.replace("127.0.0.1:9878", f"127.0.0.1:{port}").replace(
+        "127.0.0.1:9888", f"127.0.0.1:{free_port()}"
+    )
     try:
-        podman.run("-euo", "pipefail", "-c", f"cd {ROOT}\n{script}\naws s3 ls s3://photos/README.md", program="bash")
+        podman.run(
+            "-euo",
+            "pipefail",
+            "-c",
+            f"cd {ROOT}\n{script}\naws s3 ls s3://photos/README.md",
+            program="bash",
+        )
     finally:
         podman.run("rm", "--force", "--volumes", "--time", "0", name)
 
@@ -135,7 +164,9 @@ def test_the_compose_example_in_the_documentation_has_a_valid_configuration(star
     server, uploader = (services[name]["environment"] for name in ("trioxide", "uploader"))
     secret = "secret-of-the-uploader"
     container = start(server | {"UPLOADER_SECRET": secret})
-    boto(container.endpoint, (uploader["AWS_ACCESS_KEY_ID"], secret)).put_object(Bucket="uploads", Key="k", Body=b"x")
+    boto(container.endpoint, (uploader["AWS_ACCESS_KEY_ID"], secret)).put_object(
+        Bucket="uploads", Key="k", Body=b"x"
+    )
 
 
 def test_the_compose_file_starts_a_server_and_keeps_its_data(compose):
@@ -155,5 +186,10 @@ def test_the_console_is_published_and_answers_only_signed_requests(compose):
     status, page = http_get(compose.console + "/_console/")
     assert status == 200 and b"Trioxide" in page
     # Some port forwarders connect from inside the container, so requests appear to be local.
-    for path in ("/photos", "/_console/api/metrics", "/_console/api/secret", "/_console/api/admin/v1/status"):
+    for path in (
+        "/photos",
+        "/_console/api/metrics",
+        "/_console/api/secret",
+        "/_console/api/admin/v1/status",
+    ):
         assert http_get(compose.console + path)[0] == 403, path

@@ -27,7 +27,11 @@ exec chroot "$FOLDER/root" sh -euxc "$SCRIPT"
 
 def create_packages(output):
     script = ROOT / "deploy/release/packages.py"
-    subprocess.run([sys.executable, script, "--bin", binary(), "--output", output], check=True, stdout=subprocess.DEVNULL)
+    subprocess.run(
+        [sys.executable, script, "--bin", binary(), "--output", output],
+        check=True,
+        stdout=subprocess.DEVNULL,
+    )
 
 
 @pytest.fixture(scope="session")
@@ -49,6 +53,7 @@ def find(packages):
     def find(pattern):
         [found] = {path for name in names for path in packages.glob(pattern.format(name))}
         return found
+
     return find
 
 
@@ -57,21 +62,32 @@ def run_in_copy(tmp_path):
     """Runs a shell script as root in a disposable overlay of the root file system, and returns its
     output.
     """
-    if not (shutil.which("dpkg") and shutil.which("adduser") and shutil.which("deb-systemd-helper")):
+    if not (
+        shutil.which("dpkg") and shutil.which("adduser") and shutil.which("deb-systemd-helper")
+    ):
         pytest.skip("this machine does not have Debian's package tools")
     unshare = ["unshare", "--mount", "--pid", "--fork", "--kill-child"]
     if os.geteuid() != 0:
         unshare += ["--map-root-user", "--map-auto"]
 
     def run(script):
-        env = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "DEBIAN_FRONTEND": "noninteractive",
-               "FOLDER": str(tmp_path / "copy"), "SCRIPT": script}
+        env = {
+            "PATH": "/usr/sbin:/usr/bin:/sbin:/bin",
+            "DEBIAN_FRONTEND": "noninteractive",
+            "FOLDER": str(tmp_path / "copy"),
+            "SCRIPT": script,
+        }
         (tmp_path / "copy").mkdir()
-        done = subprocess.run([*unshare, "sh", "-c", OVERLAY], env=env, capture_output=True, text=True, timeout=900)
+        done = subprocess.run(
+            [*unshare, "sh", "-c", OVERLAY], env=env, capture_output=True, text=True, timeout=900
+        )
         if done.returncode != 0 and ("mount:" in done.stderr or "unshare:" in done.stderr):
-            pytest.skip(f"this user cannot mount file systems: {done.stderr.strip().splitlines()[-1]}")
+            pytest.skip(
+                f"this user cannot mount file systems: {done.stderr.strip().splitlines()[-1]}"
+            )
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout
+
     return run
 
 

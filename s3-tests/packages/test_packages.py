@@ -42,14 +42,18 @@ test ! -e /usr/bin/trioxide
 
 
 def run(*command, **options):
-    done = subprocess.run([str(word) for word in command], capture_output=True, text=True, timeout=900, **options)
+    done = subprocess.run(
+        [str(word) for word in command], capture_output=True, text=True, timeout=900, **options
+    )
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 
 
 def test_all_files_have_the_listed_checksums(packages):
     listed = run("sha256sum", "--check", "SHA256SUMS", cwd=packages)
-    assert {path.name for path in packages.iterdir()} == {line.split(":")[0] for line in listed.splitlines()} | {"SHA256SUMS"}
+    assert {path.name for path in packages.iterdir()} == {
+        line.split(":")[0] for line in listed.splitlines()
+    } | {"SHA256SUMS"}
 
 
 def test_a_second_run_creates_the_same_bytes(packages, find, tmp_path):
@@ -69,10 +73,15 @@ def test_the_tarball_contains_a_working_program_and_its_files(find, tmp_path):
     run("bash", "-n", folder / "completions/trioxide.bash")
     assert "trioxide server" in (folder / "man/man1/trioxide-server.1").read_text()
     assert "[Service]" in (folder / "systemd/trioxide.service").read_text()
-    assert "Apache License" in (folder / "LICENSE").read_text() and (folder / "sbom.cdx.json").is_file()
+    assert (
+        "Apache License" in (folder / "LICENSE").read_text()
+        and (folder / "sbom.cdx.json").is_file()
+    )
 
 
-def test_the_debian_package_installs_a_service_that_works_and_keeps_its_data(find, run_in_copy, free_ports):
+def test_the_debian_package_installs_a_service_that_works_and_keeps_its_data(
+    find, run_in_copy, free_ports
+):
     s3, admin = free_ports
     output = run_in_copy(INSTALLED.format(package=find("trioxide_*_{}.deb"), s3=s3, admin=admin))
     assert "journalctl -u trioxide" in output, "the installation says how to find the keys"
@@ -81,22 +90,46 @@ def test_the_debian_package_installs_a_service_that_works_and_keeps_its_data(fin
 
 @needs("lintian")
 def test_lintian_finds_no_errors(find):
-    run("lintian", "--fail-on", "error", "--suppress-tags", "unstripped-binary-or-object", find("trioxide_*_{}.deb"))
+    run(
+        "lintian",
+        "--fail-on",
+        "error",
+        "--suppress-tags",
+        "unstripped-binary-or-object",
+        find("trioxide_*_{}.deb"),
+    )
 
 
 def test_the_wheel_gives_boto3_users_a_real_store(find, tmp_path):
     """Installs the wheel in a clean environment, and runs the example from its README."""
-    if subprocess.run([sys.executable, "-m", "pip", "--version"], capture_output=True).returncode != 0:
+    if (
+        subprocess.run([sys.executable, "-m", "pip", "--version"], capture_output=True).returncode
+        != 0
+    ):
         pytest.skip("this Python has no pip (Debian: apt install python3-venv)")
     python = tmp_path / "env/bin/python"
     run(sys.executable, "-m", "venv", "--without-pip", tmp_path / "env")
-    run(sys.executable, "-m", "pip", "--python", python, "install", "--quiet", "--constraint", ROOT / "s3-tests/requirements.txt",
-        find("trioxide-*_{}.whl"), "boto3", "pytest")
+    run(
+        sys.executable,
+        "-m",
+        "pip",
+        "--python",
+        python,
+        "install",
+        "--quiet",
+        "--constraint",
+        ROOT / "s3-tests/requirements.txt",
+        find("trioxide-*_{}.whl"),
+        "boto3",
+        "pytest",
+    )
     fixtures, server = blocks(README, "python")
     (tmp_path / "test_example.py").write_text(fixtures + MORE_TESTS)
     assert "4 passed" in run(python, "-m", "pytest", "-q", "test_example.py", cwd=tmp_path)
     assert "http://127.0.0.1:" in run(python, "-c", server)
-    assert run(tmp_path / "env/bin/trioxide", "--version") == run(python, "-m", "trioxide", "--version")
+    assert run(tmp_path / "env/bin/trioxide", "--version") == run(
+        python, "-m", "trioxide", "--version"
+    )
 
 
 MORE_TESTS = """

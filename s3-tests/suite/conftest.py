@@ -25,7 +25,9 @@ DOMAIN = "s3.suite.example"
 
 @pytest.fixture(scope="session")
 def server(tmp_path_factory):
-    server = Server(tmp_path_factory.mktemp("server"), config=f'[gateway]\ndomains = ["{DOMAIN}"]\n')
+    server = Server(
+        tmp_path_factory.mktemp("server"), config=f'[gateway]\ndomains = ["{DOMAIN}"]\n'
+    )
     server.start().wait_ready()
     yield server
     server.stop_cleanly()
@@ -109,6 +111,8 @@ def bucket(s3):
 @pytest.fixture
 def send(server, signer):
     """Signs a request as Alice and sends it on a new connection."""
+
     def send(request, **signing):
         return exchange(server.endpoint, signer.sign(request, server.endpoint, **signing))
+
     return send

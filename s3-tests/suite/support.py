@@ -26,7 +26,9 @@ def assert_error(response, status, code):
     root of the XML.
     """
     codes = (code,) if isinstance(code, str) else code
-    assert (response.status, response.code) in [(status, c) for c in codes], f"expected {status} {code}, got {response}"
+    assert (response.status, response.code) in [(status, c) for c in codes], (
+        f"expected {status} {code}, got {response}"
+    )
     assert response.header("content-type") == "application/xml", str(response)
     root = response.xml
     assert root.findtext("Message"), str(response)
@@ -54,5 +56,7 @@ def absent(client, bucket, key):
     return key not in keys_in(client.list_objects_v2(Bucket=bucket, Prefix=key))
 
 
-HTTP_DATE = re.compile(r"(Mon|Tue|Wed|Thu|Fri|Sat|Sun), \d\d (Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec) \d{4} \d\d:\d\d:\d\d GMT")
+HTTP_DATE = re.compile(
+    r"(Mon|Tue|Wed|Thu|Fri|Sat|Sun), \d\d (Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec) \d{4} \d\d:\d\d:\d\d GMT"
+)
 ISO_DATE = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z")

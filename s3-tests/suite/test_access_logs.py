@@ -19,9 +19,34 @@ from harness.server import ALICE, BOB, Server, binary, free_port, wait_until
 from support import body_of, keys_in, refused
 
 ROLL = '[gateway]\naccess_log_roll = "500ms"\n'
-FIELDS = ("owner", "bucket", "time", "remote", "requester", "request_id", "operation", "key", "request", "status", "error", "sent", "size",
-          "total", "turn", "referer", "agent", "version", "host_id", "signature", "cipher", "authentication", "host", "tls", "access_point",
-          "acl")
+FIELDS = (
+    "owner",
+    "bucket",
+    "time",
+    "remote",
+    "requester",
+    "request_id",
+    "operation",
+    "key",
+    "request",
+    "status",
+    "error",
+    "sent",
+    "size",
+    "total",
+    "turn",
+    "referer",
+    "agent",
+    "version",
+    "host_id",
+    "signature",
+    "cipher",
+    "authentication",
+    "host",
+    "tls",
+    "access_point",
+    "acl",
+)
 WORD = re.compile(r'"([^"]*)"|\[([^\]]*)\]|(\S+)')
 
 
@@ -48,16 +73,37 @@ def target_for(client, *sources, prefix="log/", owners=(ALICE.id,)):
 
 
 def allow_logs(client, target, *sources, prefix="log/", owners=(ALICE.id,)):
-    client.put_bucket_policy(Bucket=target, Policy=json.dumps({"Version": "2012-10-17", "Statement": [{
-        "Effect": "Allow", "Principal": {"Service": "logging.s3.amazonaws.com"}, "Action": "s3:PutObject",
-        "Resource": f"arn:aws:s3:::{target}/{prefix}*",
-        "Condition": {"ArnLike": {"aws:SourceArn": [f"arn:aws:s3:::{source}" for source in sources]},
-                      "StringEquals": {"aws:SourceAccount": list(owners)}}}]}))
+    client.put_bucket_policy(
+        Bucket=target,
+        Policy=json.dumps(
+            {
+                "Version": "2012-10-17",
+                "Statement": [
+                    {
+                        "Effect": "Allow",
+                        "Principal": {"Service": "logging.s3.amazonaws.com"},
+                        "Action": "s3:PutObject",
+                        "Resource": f"arn:aws:s3:::{target}/{prefix}*",
+                        "Condition": {
+                            "ArnLike": {
+                                "aws:SourceArn": [f"arn:aws:s3:::{source}" for source in sources]
+                            },
+                            "StringEquals": {"aws:SourceAccount": list(owners)},
+                        },
+                    }
+                ],
+            }
+        ),
+    )
 
 
 def log_to(client, source, target, prefix="log/", **more):
-    client.put_bucket_logging(Bucket=source, BucketLoggingStatus={
-        "LoggingEnabled": {"TargetBucket": target, "TargetPrefix": prefix, **more}})
+    client.put_bucket_logging(
+        Bucket=source,
+        BucketLoggingStatus={
+            "LoggingEnabled": {"TargetBucket": target, "TargetPrefix": prefix, **more}
+        },
+    )
 
 
 def logged_bucket(client, owner=ALICE, **more):
@@ -69,22 +115,31 @@ def logged_bucket(client, owner=ALICE, **more):
 
 
 def parsed(line):
-    words = [next(group for group in found.groups() if group is not None) for found in WORD.finditer(line)]
+    words = [
+        next(group for group in found.groups() if group is not None)
+        for found in WORD.finditer(line)
+    ]
     assert len(words) == len(FIELDS), line
     return dict(zip(FIELDS, words))
 
 
 def records(client, target, prefix=""):
     listed = client.list_objects_v2(Bucket=target, Prefix=prefix)
-    return [parsed(line) for key in keys_in(listed) for line in body_of(client, target, key).decode("ascii").splitlines()]
+    return [
+        parsed(line)
+        for key in keys_in(listed)
+        for line in body_of(client, target, key).decode("ascii").splitlines()
+    ]
 
 
 def await_records(client, target, wanted, prefix="", timeout=20):
     """Waits until the logs contain the expected operations, and returns all records."""
+
     def are_there():
         found = records(client, target, prefix)
         names = [record["operation"] for record in found]
         return found if all(names.count(name) >= wanted.count(name) for name in wanted) else None
+
     return wait_until(are_there, timeout, f"records of {wanted}")
 
 
@@ -92,7 +147,14 @@ def lost(server, why):
     """Returns how many records were lost for this reason."""
     text = urllib.request.urlopen(server.admin + "/metrics").read().decode()
     start = f'gateway_access_log_records_lost_total{{reason="{why}"}} '
-    return next((int(float(line.removeprefix(start))) for line in text.splitlines() if line.startswith(start)), 0)
+    return next(
+        (
+            int(float(line.removeprefix(start)))
+            for line in text.splitlines()
+            if line.startswith(start)
+        ),
+        0,
+    )
 
 
 def with_operation(found, operation):
@@ -101,46 +163,99 @@ def with_operation(found, operation):
 
 def test_every_request_has_a_record_in_the_format_of_s3(alice, logging):
     source, target = logged_bucket(alice)
-    key = "a folder/ä \"key\".txt"
+    key = 'a folder/ä "key".txt'
     put = alice.put_object(Bucket=source, Key=key, Body=b"x" * 1000)
     alice.get_object(Bucket=source, Key=key, Range="bytes=0-99")["Body"].read()
     with refused("NoSuchKey", 404):
         alice.get_object(Bucket=source, Key="absent")
     with refused("AccessDenied", 403):
         boto(logging.endpoint, keys_of(BOB)).list_objects_v2(Bucket=source)
-    found = await_records(alice, target, ["REST.PUT.OBJECT", "REST.GET.OBJECT", "REST.GET.OBJECT", "REST.GET.BUCKET"])
+    found = await_records(
+        alice, target, ["REST.PUT.OBJECT", "REST.GET.OBJECT", "REST.GET.OBJECT", "REST.GET.BUCKET"]
+    )
     [written] = with_operation(found, "REST.PUT.OBJECT")
     shown = "a%2520folder/%25C3%25A4%2520%2522key%2522.txt"
-    assert {name: written[name] for name in ("owner", "bucket", "requester", "key", "status", "error", "sent", "size", "signature",
-                                             "authentication", "remote", "acl", "cipher", "access_point")} == {
-        "owner": ALICE.id, "bucket": source, "requester": ALICE.id, "key": shown, "status": "200", "error": "-", "sent": "-",
-        "size": "1000", "signature": "SigV4", "authentication": "AuthHeader", "remote": "127.0.0.1", "acl": "-", "cipher": "-",
-        "access_point": "-"}
+    assert {
+        name: written[name]
+        for name in (
+            "owner",
+            "bucket",
+            "requester",
+            "key",
+            "status",
+            "error",
+            "sent",
+            "size",
+            "signature",
+            "authentication",
+            "remote",
+            "acl",
+            "cipher",
+            "access_point",
+        )
+    } == {
+        "owner": ALICE.id,
+        "bucket": source,
+        "requester": ALICE.id,
+        "key": shown,
+        "status": "200",
+        "error": "-",
+        "sent": "-",
+        "size": "1000",
+        "signature": "SigV4",
+        "authentication": "AuthHeader",
+        "remote": "127.0.0.1",
+        "acl": "-",
+        "cipher": "-",
+        "access_point": "-",
+    }
     assert written["request_id"] == put["ResponseMetadata"]["RequestId"]
     assert written["host_id"] == put["ResponseMetadata"]["HostId"]
-    assert written["request"].startswith(f"PUT /{source}/a%20folder/") and written["request"].endswith(" HTTP/1.1")
+    assert written["request"].startswith(f"PUT /{source}/a%20folder/") and written[
+        "request"
+    ].endswith(" HTTP/1.1")
     assert re.fullmatch(r"\d\d/[A-Z][a-z]{2}/\d{4}:\d\d:\d\d:\d\d \+0000", written["time"])
-    assert written["agent"].startswith("Boto3/") and written["host"] == f"127.0.0.1:{logging.s3_port}"
+    assert (
+        written["agent"].startswith("Boto3/") and written["host"] == f"127.0.0.1:{logging.s3_port}"
+    )
     assert int(written["total"]) >= int(written["turn"]) >= 0
-    part, missing = sorted(with_operation(found, "REST.GET.OBJECT"), key=lambda record: record["status"])
+    part, missing = sorted(
+        with_operation(found, "REST.GET.OBJECT"), key=lambda record: record["status"]
+    )
     assert (part["status"], part["sent"], part["size"]) == ("206", "100", "1000")
     assert (missing["status"], missing["error"], missing["key"]) == ("404", "NoSuchKey", "absent")
     [refusal] = with_operation(found, "REST.GET.BUCKET")
-    assert (refusal["requester"], refusal["status"], refusal["error"], refusal["key"]) == (BOB.id, "403", "AccessDenied", "-")
+    assert (refusal["requester"], refusal["status"], refusal["error"], refusal["key"]) == (
+        BOB.id,
+        "403",
+        "AccessDenied",
+        "-",
+    )
 
 
 def test_records_say_whether_a_url_or_an_acl_gave_access(alice, logging):
     source, target = logged_bucket(alice)
     alice.put_object(Bucket=source, Key="k", Body=b"x", ACL="public-read")
-    url = boto(logging.endpoint, keys_of(ALICE), signature_version="s3v4").generate_presigned_url("get_object", Params={"Bucket": source, "Key": "k"})
+    url = boto(logging.endpoint, keys_of(ALICE), signature_version="s3v4").generate_presigned_url(
+        "get_object", Params={"Bucket": source, "Key": "k"}
+    )
     signature = re.search("X-Amz-Signature=([0-9a-f]+)", url).group(1)
     assert urllib.request.urlopen(url).read() == b"x"
     assert urllib.request.urlopen(f"{logging.endpoint}/{source}/k?x=1").read() == b"x"
     found = with_operation(await_records(alice, target, ["REST.GET.OBJECT"] * 2), "REST.GET.OBJECT")
     by_url, by_acl = sorted(found, key=lambda record: record["requester"], reverse=True)
-    assert (by_url["requester"], by_url["authentication"], by_url["acl"]) == (ALICE.id, "QueryString", "-")
+    assert (by_url["requester"], by_url["authentication"], by_url["acl"]) == (
+        ALICE.id,
+        "QueryString",
+        "-",
+    )
     assert signature not in json.dumps(found)
-    assert (by_acl["requester"], by_acl["authentication"], by_acl["signature"], by_acl["acl"]) == ("-", "-", "-", "Yes")
+    assert (by_acl["requester"], by_acl["authentication"], by_acl["signature"], by_acl["acl"]) == (
+        "-",
+        "-",
+        "-",
+        "Yes",
+    )
 
 
 def test_copies_are_logged_at_the_source_and_deletions_for_each_key(alice):
@@ -152,19 +267,34 @@ def test_copies_are_logged_at_the_source_and_deletions_for_each_key(alice):
     alice.copy_object(Bucket=elsewhere, Key="copy", CopySource={"Bucket": source, "Key": "one"})
     alice.copy_object(Bucket=source, Key="three", CopySource={"Bucket": source, "Key": "two"})
     alice.delete_objects(Bucket=source, Delete={"Objects": [{"Key": "one"}, {"Key": "two"}]})
-    found = await_records(alice, target, ["REST.COPY.OBJECT_GET"] * 2 + ["REST.COPY.OBJECT"] + ["BATCH.DELETE.OBJECT"] * 2)
-    assert sorted(record["key"] for record in with_operation(found, "REST.COPY.OBJECT_GET")) == ["one", "two"]
+    found = await_records(
+        alice,
+        target,
+        ["REST.COPY.OBJECT_GET"] * 2 + ["REST.COPY.OBJECT"] + ["BATCH.DELETE.OBJECT"] * 2,
+    )
+    assert sorted(record["key"] for record in with_operation(found, "REST.COPY.OBJECT_GET")) == [
+        "one",
+        "two",
+    ]
     assert [record["key"] for record in with_operation(found, "REST.COPY.OBJECT")] == ["three"]
-    assert [(record["key"], record["status"]) for record in with_operation(found, "BATCH.DELETE.OBJECT")] == [("one", "204"), ("two", "204")]
-    assert [record["key"] for record in with_operation(found, "REST.POST.MULTI_OBJECT_DELETE")] == ["-"]
+    assert [
+        (record["key"], record["status"]) for record in with_operation(found, "BATCH.DELETE.OBJECT")
+    ] == [("one", "204"), ("two", "204")]
+    assert [record["key"] for record in with_operation(found, "REST.POST.MULTI_OBJECT_DELETE")] == [
+        "-"
+    ]
 
 
 @pytest.mark.parametrize("date", ["EventTime", "DeliveryTime"])
 def test_partitioned_log_names_contain_owner_region_bucket_and_day(alice, date):
-    source, target = logged_bucket(alice, TargetObjectKeyFormat={"PartitionedPrefix": {"PartitionDateSource": date}})
+    source, target = logged_bucket(
+        alice, TargetObjectKeyFormat={"PartitionedPrefix": {"PartitionDateSource": date}}
+    )
     alice.put_object(Bucket=source, Key="k", Body=b"x")
     await_records(alice, target, ["REST.PUT.OBJECT"])
-    name = re.compile(rf"log/{ALICE.id}/us-east-1/{source}/(\d{{4}})/(\d\d)/(\d\d)/\1-\2-\3-(\d\d-\d\d-\d\d)-[0-9A-F]{{16}}")
+    name = re.compile(
+        rf"log/{ALICE.id}/us-east-1/{source}/(\d{{4}})/(\d\d)/(\d\d)/\1-\2-\3-(\d\d-\d\d-\d\d)-[0-9A-F]{{16}}"
+    )
     for key in keys_in(alice.list_objects_v2(Bucket=target)):
         found = name.fullmatch(key)
         assert found, key
@@ -183,14 +313,26 @@ def test_one_object_holds_records_of_several_buckets_and_of_many_requests(alice)
     for bucket in (first, second):
         log_to(alice, bucket, target)
     with concurrent.futures.ThreadPoolExecutor(16) as pool:
-        list(pool.map(lambda n: alice.put_object(Bucket=(first, second)[n % 2], Key=f"k{n}", Body=b"x"), range(200)))
+        list(
+            pool.map(
+                lambda n: alice.put_object(Bucket=(first, second)[n % 2], Key=f"k{n}", Body=b"x"),
+                range(200),
+            )
+        )
     found = await_records(alice, target, ["REST.PUT.OBJECT"] * 200)
     written = with_operation(found, "REST.PUT.OBJECT")
-    assert sorted(record["key"] for record in written) == sorted(f"k{n}" for n in range(200)), "each request has exactly one record"
-    per_object = [{parsed(line)["bucket"] for line in body_of(alice, target, key).decode().splitlines()}
-                  for key in keys_in(alice.list_objects_v2(Bucket=target))]
+    assert sorted(record["key"] for record in written) == sorted(f"k{n}" for n in range(200)), (
+        "each request has exactly one record"
+    )
+    per_object = [
+        {parsed(line)["bucket"] for line in body_of(alice, target, key).decode().splitlines()}
+        for key in keys_in(alice.list_objects_v2(Bucket=target))
+    ]
     assert {first, second} in per_object
-    assert all(re.fullmatch(r"log/\d{4}(-\d\d){5}-[0-9A-F]{16}", key) for key in keys_in(alice.list_objects_v2(Bucket=target)))
+    assert all(
+        re.fullmatch(r"log/\d{4}(-\d\d){5}-[0-9A-F]{16}", key)
+        for key in keys_in(alice.list_objects_v2(Bucket=target))
+    )
 
 
 def test_a_refused_record_does_not_affect_others_in_the_same_object(alice, logging):
@@ -214,7 +356,9 @@ def test_a_target_that_another_account_recreates_gets_no_records(alice, logging)
     bob = boto(logging.endpoint, keys_of(BOB))
     for name in (source, target):
         alice.create_bucket(Bucket=name)
-    alice.put_bucket_ownership_controls(Bucket=target, OwnershipControls={"Rules": [{"ObjectOwnership": "ObjectWriter"}]})
+    alice.put_bucket_ownership_controls(
+        Bucket=target, OwnershipControls={"Rules": [{"ObjectOwnership": "ObjectWriter"}]}
+    )
     alice.put_bucket_acl(Bucket=target, ACL="log-delivery-write")
     log_to(alice, source, target)
     alice.delete_bucket(Bucket=target)
@@ -234,8 +378,15 @@ def test_other_accounts_need_explicit_permission_to_deliver_logs(alice, logging)
     source, target = new_name("source"), new_name("logs")
     bob.create_bucket(Bucket=source)
     alice.create_bucket(Bucket=target)
-    statement = {"Effect": "Allow", "Principal": {"Service": "logging.s3.amazonaws.com"}, "Action": "s3:PutObject", "Resource": f"arn:aws:s3:::{target}/*"}
-    alice.put_bucket_policy(Bucket=target, Policy=json.dumps({"Version": "2012-10-17", "Statement": [statement]}))
+    statement = {
+        "Effect": "Allow",
+        "Principal": {"Service": "logging.s3.amazonaws.com"},
+        "Action": "s3:PutObject",
+        "Resource": f"arn:aws:s3:::{target}/*",
+    }
+    alice.put_bucket_policy(
+        Bucket=target, Policy=json.dumps({"Version": "2012-10-17", "Statement": [statement]})
+    )
     with refused("AccessDenied", 403):
         log_to(bob, source, target)
     allow_logs(alice, target, source, owners=(BOB.id,))
@@ -246,11 +397,15 @@ def test_a_copy_source_header_on_other_requests_is_not_logged(alice, logging):
     source, target = logged_bucket(alice)
     alice.put_object(Bucket=source, Key="k", Body=b"x")
     for path in ("/", f"/{new_name()}"):
-        asked = urllib.request.Request(logging.endpoint + path, headers={"x-amz-copy-source": f"{source}/made-up"})
+        asked = urllib.request.Request(
+            logging.endpoint + path, headers={"x-amz-copy-source": f"{source}/made-up"}
+        )
         with contextlib.suppress(urllib.error.HTTPError):
             urllib.request.urlopen(asked)
     alice.copy_object(Bucket=source, Key="copy", CopySource={"Bucket": source, "Key": "k"})
-    found = await_records(alice, target, ["REST.PUT.OBJECT", "REST.COPY.OBJECT", "REST.COPY.OBJECT_GET"])
+    found = await_records(
+        alice, target, ["REST.PUT.OBJECT", "REST.COPY.OBJECT", "REST.COPY.OBJECT_GET"]
+    )
     assert [record["key"] for record in with_operation(found, "REST.COPY.OBJECT_GET")] == ["k"]
 
 
@@ -264,11 +419,23 @@ def test_logs_contain_no_keys_and_no_signatures(alice, logging):
     escaped = put.replace("X-Amz-Signature", "X-Amz-%53ignature")
     for url in (f"{put}&{query}", escaped):
         with contextlib.suppress(urllib.error.HTTPError):
-            urllib.request.urlopen(urllib.request.Request(url, data=b"x", method="PUT", headers={"Referer": f"https://h/?{put.split('?')[1]}"}))
+            urllib.request.urlopen(
+                urllib.request.Request(
+                    url,
+                    data=b"x",
+                    method="PUT",
+                    headers={"Referer": f"https://h/?{put.split('?')[1]}"},
+                )
+            )
     await_records(alice, target, ["REST.PUT.OBJECT"] * 2)
     for key in keys_in(alice.list_objects_v2(Bucket=target)):
         text = body_of(alice, target, key).decode()
-        assert signature not in text and "SSECKEY" not in text and secret not in text and urllib.parse.quote(secret) not in text
+        assert (
+            signature not in text
+            and "SSECKEY" not in text
+            and secret not in text
+            and urllib.parse.quote(secret) not in text
+        )
         assert "REDACTED" in text
 
 
@@ -277,13 +444,26 @@ def test_a_failing_target_does_not_delay_the_records_of_others(new_server):
     alice, bob = (boto(server.endpoint, keys_of(user)) for user in (ALICE, BOB))
     source, target = logged_bucket(alice)
     bobs, bobs_logs = logged_bucket(bob, BOB)
-    bob.put_bucket_encryption(Bucket=bobs_logs, ServerSideEncryptionConfiguration={"Rules": [
-        {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": "no-such-key"}}]})
+    bob.put_bucket_encryption(
+        Bucket=bobs_logs,
+        ServerSideEncryptionConfiguration={
+            "Rules": [
+                {
+                    "ApplyServerSideEncryptionByDefault": {
+                        "SSEAlgorithm": "aws:kms",
+                        "KMSMasterKeyID": "no-such-key",
+                    }
+                }
+            ]
+        },
+    )
     for _ in range(3):
         bob.delete_objects(Bucket=bobs, Delete={"Objects": [{"Key": f"k{n}"} for n in range(1000)]})
         alice.put_object(Bucket=source, Key="k", Body=b"x")
     await_records(alice, target, ["REST.PUT.OBJECT"] * 3)
-    wait_until(lambda: lost(server, "refused") >= 3000, 60, "the other records are lost and counted")
+    wait_until(
+        lambda: lost(server, "refused") >= 3000, 60, "the other records are lost and counted"
+    )
 
 
 def test_website_requests_are_logged(new_server):
@@ -291,12 +471,26 @@ def test_website_requests_are_logged(new_server):
     server = new_server(config=f'{ROLL}website_addr = "127.0.0.1:{port}"\n').start().wait_ready()
     alice = boto(server.endpoint, keys_of(ALICE))
     source, target = logged_bucket(alice)
-    alice.put_bucket_website(Bucket=source, WebsiteConfiguration={"IndexDocument": {"Suffix": "index.html"}})
-    visit = urllib.request.Request(f"http://127.0.0.1:{port}/page", headers={"Host": source, "x-amz-copy-source": f"{source}/made-up"})
+    alice.put_bucket_website(
+        Bucket=source, WebsiteConfiguration={"IndexDocument": {"Suffix": "index.html"}}
+    )
+    visit = urllib.request.Request(
+        f"http://127.0.0.1:{port}/page",
+        headers={"Host": source, "x-amz-copy-source": f"{source}/made-up"},
+    )
     with pytest.raises(urllib.error.HTTPError):
         urllib.request.urlopen(visit)
-    [told] = [record for record in await_records(alice, target, ["WEBSITE.GET.OBJECT"]) if record["key"] != "-"]
-    assert (told["operation"], told["key"], told["status"], told["requester"]) == ("WEBSITE.GET.OBJECT", "page", "403", "-")
+    [told] = [
+        record
+        for record in await_records(alice, target, ["WEBSITE.GET.OBJECT"])
+        if record["key"] != "-"
+    ]
+    assert (told["operation"], told["key"], told["status"], told["requester"]) == (
+        "WEBSITE.GET.OBJECT",
+        "page",
+        "403",
+        "-",
+    )
 
 
 def test_records_keep_their_day_when_the_name_format_changes(new_server):
@@ -304,7 +498,12 @@ def test_records_keep_their_day_when_the_name_format_changes(new_server):
     alice = boto(server.endpoint, keys_of(ALICE))
     source, target = logged_bucket(alice)
     alice.put_object(Bucket=source, Key="k", Body=b"x")
-    log_to(alice, source, target, TargetObjectKeyFormat={"PartitionedPrefix": {"PartitionDateSource": "EventTime"}})
+    log_to(
+        alice,
+        source,
+        target,
+        TargetObjectKeyFormat={"PartitionedPrefix": {"PartitionDateSource": "EventTime"}},
+    )
     await_records(alice, target, ["REST.PUT.OBJECT"])
     assert not [key for key in keys_in(alice.list_objects_v2(Bucket=target)) if "1970" in key]
 
@@ -314,10 +513,18 @@ def test_waiting_records_go_to_the_new_target_and_logging_can_be_disabled(alice)
     alice.put_object(Bucket=source, Key="before", Body=b"x")
     allow_logs(alice, target, source, prefix="moved/")
     log_to(alice, source, target, prefix="moved/")
-    assert "before" in [record["key"] for record in await_records(alice, target, ["REST.PUT.OBJECT"], prefix="moved/")]
-    before = alice.get_bucket_logging(Bucket=source)["ResponseMetadata"]["HTTPHeaders"]["last-modified"]
+    assert "before" in [
+        record["key"]
+        for record in await_records(alice, target, ["REST.PUT.OBJECT"], prefix="moved/")
+    ]
+    before = alice.get_bucket_logging(Bucket=source)["ResponseMetadata"]["HTTPHeaders"][
+        "last-modified"
+    ]
     log_to(alice, source, target, prefix="moved/")
-    assert alice.get_bucket_logging(Bucket=source)["ResponseMetadata"]["HTTPHeaders"]["last-modified"] == before
+    assert (
+        alice.get_bucket_logging(Bucket=source)["ResponseMetadata"]["HTTPHeaders"]["last-modified"]
+        == before
+    )
     other = target_for(alice, source)
     alice.put_bucket_logging(Bucket=source, BucketLoggingStatus={})
     alice.put_object(Bucket=source, Key="untold", Body=b"x")
@@ -333,8 +540,22 @@ def test_only_the_owner_configures_logging_even_before_the_target_allows_it(alic
     alice.create_bucket(Bucket=target)
     log_to(alice, source, target)
     allow_logs(alice, target, source)
-    alice.put_bucket_policy(Bucket=source, Policy=json.dumps({"Version": "2012-10-17", "Statement": [{
-        "Effect": "Allow", "Principal": "*", "Action": "s3:PutBucketLogging", "Resource": f"arn:aws:s3:::{source}"}]}))
+    alice.put_bucket_policy(
+        Bucket=source,
+        Policy=json.dumps(
+            {
+                "Version": "2012-10-17",
+                "Statement": [
+                    {
+                        "Effect": "Allow",
+                        "Principal": "*",
+                        "Action": "s3:PutBucketLogging",
+                        "Resource": f"arn:aws:s3:::{source}",
+                    }
+                ],
+            }
+        ),
+    )
     with refused("AccessDenied", 403):
         log_to(boto(logging.endpoint, keys_of(BOB)), source, target)
     log_to(alice, source, target)
@@ -357,7 +578,11 @@ def test_logging_continues_after_a_restart(new_server):
     source, target = logged_bucket(client)
     server.kill()
     server.start().wait_ready()
-    wait_until(lambda: client.put_object(Bucket=source, Key="k", Body=b"x") and records(client, target), 20, "a record")
+    wait_until(
+        lambda: client.put_object(Bucket=source, Key="k", Body=b"x") and records(client, target),
+        20,
+        "a record",
+    )
 
 
 @pytest.mark.cluster
@@ -382,8 +607,11 @@ def test_every_gateway_delivers_its_own_records(tmp_path):
             # The other gateway learns about the logging configuration within seconds.
             two.put_object(Bucket=source, Key="by-two", Body=b"x")
             return {"by-one", "by-two"} <= {record["key"] for record in records(one, target)}
+
         wait_until(by_both, 60, "records of both gateways", pause=0.5)
-        hosts = {record["host_id"] for record in with_operation(records(one, target), "REST.PUT.OBJECT")}
+        hosts = {
+            record["host_id"] for record in with_operation(records(one, target), "REST.PUT.OBJECT")
+        }
         assert len(hosts) == 2
     finally:
         for name in cluster.names():

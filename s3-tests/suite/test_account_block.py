@@ -15,7 +15,12 @@ from harness.wire import Request, exchange, path_of
 from support import assert_error, refused
 
 PATH = "/v20180820/configuration/publicAccessBlock"
-ALL = {"BlockPublicAcls": True, "IgnorePublicAcls": True, "BlockPublicPolicy": True, "RestrictPublicBuckets": True}
+ALL = {
+    "BlockPublicAcls": True,
+    "IgnorePublicAcls": True,
+    "BlockPublicPolicy": True,
+    "RestrictPublicBuckets": True,
+}
 
 
 @pytest.fixture(autouse=True)
@@ -26,6 +31,7 @@ def hosts(monkeypatch):
     def answer(host, *rest, **more):
         is_ours = isinstance(host, str) and host.endswith((".localhost", f".{DOMAIN}"))
         return ask("127.0.0.1" if is_ours else host, *rest, **more)
+
     monkeypatch.setattr(socket, "getaddrinfo", answer)
 
 
@@ -42,7 +48,9 @@ def alice(server):
     """Alice's account number. Removes the block after the test."""
     account = number(server, keys_of(ALICE))
     yield account
-    boto(of_port(server, "localhost"), keys_of(ALICE), service="s3control").delete_public_access_block(AccountId=account)
+    boto(
+        of_port(server, "localhost"), keys_of(ALICE), service="s3control"
+    ).delete_public_access_block(AccountId=account)
 
 
 @pytest.fixture
@@ -51,12 +59,28 @@ def control(server, alice):
 
 
 def anonymous(server, bucket, key):
-    return exchange(server.endpoint, Request("GET", path_of(bucket, key), headers=[("host", server.endpoint.removeprefix("http://"))])).status
+    return exchange(
+        server.endpoint,
+        Request(
+            "GET", path_of(bucket, key), headers=[("host", server.endpoint.removeprefix("http://"))]
+        ),
+    ).status
 
 
 def policy(bucket):
-    return json.dumps({"Version": "2012-10-17", "Statement": [
-        {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": f"arn:aws:s3:::{bucket}/*"}]})
+    return json.dumps(
+        {
+            "Version": "2012-10-17",
+            "Statement": [
+                {
+                    "Effect": "Allow",
+                    "Principal": "*",
+                    "Action": "s3:GetObject",
+                    "Resource": f"arn:aws:s3:::{bucket}/*",
+                }
+            ],
+        }
+    )
 
 
 def block(control, account, **what):
@@ -84,17 +108,34 @@ def test_the_account_number_in_the_host_is_not_a_bucket(server, alice, host):
     """
     control = boto(of_port(server, host), keys_of(ALICE), service="s3control")
     block(control, alice, IgnorePublicAcls=True)
-    assert control.get_public_access_block(AccountId=alice)["PublicAccessBlockConfiguration"]["IgnorePublicAcls"]
+    assert control.get_public_access_block(AccountId=alice)["PublicAccessBlockConfiguration"][
+        "IgnorePublicAcls"
+    ]
 
 
 def test_the_command_line_client_sets_it_too(server, alice, control, tmp_path):
     (tmp_path / "sitecustomize.py").write_text(
         "import socket\nask = socket.getaddrinfo\n"
-        "socket.getaddrinfo = lambda host, *a, **k: ask('127.0.0.1' if str(host).endswith('.localhost') else host, *a, **k)\n")
+        "socket.getaddrinfo = lambda host, *a, **k: ask('127.0.0.1' if str(host).endswith('.localhost') else host, *a, **k)\n"
+    )
     env = {**environment(of_port(server, "localhost"), keys_of(ALICE)), "PYTHONPATH": str(tmp_path)}
-    subprocess.run(["aws", "s3control", "put-public-access-block", "--account-id", alice,
-                    "--public-access-block-configuration", "BlockPublicPolicy=true"], env=env, check=True, timeout=60)
-    assert control.get_public_access_block(AccountId=alice)["PublicAccessBlockConfiguration"]["BlockPublicPolicy"]
+    subprocess.run(
+        [
+            "aws",
+            "s3control",
+            "put-public-access-block",
+            "--account-id",
+            alice,
+            "--public-access-block-configuration",
+            "BlockPublicPolicy=true",
+        ],
+        env=env,
+        check=True,
+        timeout=60,
+    )
+    assert control.get_public_access_block(AccountId=alice)["PublicAccessBlockConfiguration"][
+        "BlockPublicPolicy"
+    ]
 
 
 def test_public_acls_are_refused_and_ignored(server, s3, bucket, control, alice):
@@ -105,10 +146,12 @@ def test_public_acls_are_refused_and_ignored(server, s3, bucket, control, alice)
     assert s3.get_object(Bucket=bucket, Key="k")["Body"].read() == b"x"
     block(control, alice, BlockPublicAcls=True)
     assert anonymous(server, bucket, "k") == 200, "existing ACLs stay in effect"
-    for call in (lambda: s3.put_object(Bucket=bucket, Key="k2", ACL="public-read"),
-                 lambda: s3.put_object_acl(Bucket=bucket, Key="k", ACL="public-read-write"),
-                 lambda: s3.put_bucket_acl(Bucket=bucket, ACL="authenticated-read"),
-                 lambda: s3.create_bucket(Bucket=new_name(), ACL="public-read")):
+    for call in (
+        lambda: s3.put_object(Bucket=bucket, Key="k2", ACL="public-read"),
+        lambda: s3.put_object_acl(Bucket=bucket, Key="k", ACL="public-read-write"),
+        lambda: s3.put_bucket_acl(Bucket=bucket, ACL="authenticated-read"),
+        lambda: s3.create_bucket(Bucket=new_name(), ACL="public-read"),
+    ):
         with refused("AccessDenied", 403):
             call()
     s3.put_bucket_acl(Bucket=bucket, ACL="private")
@@ -133,15 +176,23 @@ def test_public_policies_are_refused_and_ignored(server, s3, bucket, bobs, contr
     s3.put_bucket_policy(Bucket=bucket, Policy=policy(bucket))
 
 
-def test_the_blocks_of_account_and_bucket_are_separate_and_both_apply(server, s3, bucket, control, alice):
+def test_the_blocks_of_account_and_bucket_are_separate_and_both_apply(
+    server, s3, bucket, control, alice
+):
     s3.put_object(Bucket=bucket, Key="k", Body=b"x", ACL="public-read")
-    s3.put_public_access_block(Bucket=bucket, PublicAccessBlockConfiguration={"BlockPublicPolicy": True})
+    s3.put_public_access_block(
+        Bucket=bucket, PublicAccessBlockConfiguration={"BlockPublicPolicy": True}
+    )
     block(control, alice, IgnorePublicAcls=True)
     assert anonymous(server, bucket, "k") == 403
     with refused("AccessDenied", 403):
         s3.put_bucket_policy(Bucket=bucket, Policy=policy(bucket))
-    assert not s3.get_public_access_block(Bucket=bucket)["PublicAccessBlockConfiguration"]["IgnorePublicAcls"]
-    assert not control.get_public_access_block(AccountId=alice)["PublicAccessBlockConfiguration"]["BlockPublicPolicy"]
+    assert not s3.get_public_access_block(Bucket=bucket)["PublicAccessBlockConfiguration"][
+        "IgnorePublicAcls"
+    ]
+    assert not control.get_public_access_block(AccountId=alice)["PublicAccessBlockConfiguration"][
+        "BlockPublicPolicy"
+    ]
 
 
 def test_the_block_does_not_affect_other_accounts(server, bobs, control, alice):
@@ -156,18 +207,29 @@ def test_setting_the_block_needs_permission_in_the_account(server, alice, contro
     bobs = boto(of_port(server, "localhost"), keys_of(BOB), service="s3control")
     # The response is the same whether the account exists or not.
     for account in (alice, "100000000000"):
-        for call in (lambda: block(bobs, account), lambda: bobs.get_public_access_block(AccountId=account),
-                     lambda: bobs.delete_public_access_block(AccountId=account)):
+        for call in (
+            lambda: block(bobs, account),
+            lambda: bobs.get_public_access_block(AccountId=account),
+            lambda: bobs.delete_public_access_block(AccountId=account),
+        ):
             with refused("AccessDenied", 403):
                 call()
     iam, name = boto(server.endpoint, keys_of(ALICE), service="iam"), new_name("user")
     iam.create_user(UserName=name)
     pair = iam.create_access_key(UserName=name)["AccessKey"]
-    users = boto(of_port(server, "localhost"), (pair["AccessKeyId"], pair["SecretAccessKey"]), service="s3control")
+    users = boto(
+        of_port(server, "localhost"),
+        (pair["AccessKeyId"], pair["SecretAccessKey"]),
+        service="s3control",
+    )
     with refused("AccessDenied", 403):
         block(users, alice)
-    allow = {"Version": "2012-10-17", "Statement": [
-        {"Effect": "Allow", "Action": "s3:PutAccountPublicAccessBlock", "Resource": "*"}]}
+    allow = {
+        "Version": "2012-10-17",
+        "Statement": [
+            {"Effect": "Allow", "Action": "s3:PutAccountPublicAccessBlock", "Resource": "*"}
+        ],
+    }
     iam.put_user_policy(UserName=name, PolicyName="p", PolicyDocument=json.dumps(allow))
     block(users, alice, BlockPublicAcls=True)
     with refused("AccessDenied", 403):
@@ -175,15 +237,22 @@ def test_setting_the_block_needs_permission_in_the_account(server, alice, contro
     with refused("AccessDenied", 403):
         block(users, number(server, keys_of(BOB)))
     roots = boto(of_port(server, "localhost"), ROOT_KEYS, service="s3control")
-    assert roots.get_public_access_block(AccountId=alice)["PublicAccessBlockConfiguration"]["BlockPublicAcls"]
+    assert roots.get_public_access_block(AccountId=alice)["PublicAccessBlockConfiguration"][
+        "BlockPublicAcls"
+    ]
 
 
 def test_the_rest_of_s3_control_is_not_implemented(control, server, alice):
-    for call in (lambda: control.list_jobs(AccountId=alice), lambda: control.create_access_point(AccountId=alice, Name="point", Bucket="bkt"),
-                 lambda: control.list_access_points(AccountId=alice)):
+    for call in (
+        lambda: control.list_jobs(AccountId=alice),
+        lambda: control.create_access_point(AccountId=alice, Name="point", Bucket="bkt"),
+        lambda: control.list_access_points(AccountId=alice),
+    ):
         with refused("NotImplemented", 501):
             call()
-    unsigned = exchange(server.endpoint, Request("GET", PATH, headers=[("x-amz-account-id", alice), ("host", "h")]))
+    unsigned = exchange(
+        server.endpoint, Request("GET", PATH, headers=[("x-amz-account-id", alice), ("host", "h")])
+    )
     assert_error(unsigned, 403, "AccessDenied")
 
 

@@ -16,6 +16,7 @@ from support import body_of, refused
 @pytest.fixture
 def account(server):
     """A function that creates an account and returns its id and keys."""
+
     def make(*words):
         id = new_name("account")
         shown = json.loads(server.admin_command("account", "create", id, *words).stdout)
@@ -46,9 +47,15 @@ def test_an_account_works_from_its_creation_until_its_deletion(server, account):
     number = boto(server.endpoint, keys, service="sts").get_caller_identity()["Account"]
     assert listed(server, id)["account_id"] == number
     token = json.loads(server.admin_command("token", "get", keys=keys).stdout)["Credentials"]
-    session = boto(server.endpoint, (token["AccessKeyId"], token["SecretAccessKey"]), token=token["SessionToken"])
+    session = boto(
+        server.endpoint,
+        (token["AccessKeyId"], token["SecretAccessKey"]),
+        token=token["SessionToken"],
+    )
     assert body_of(session, bucket, "k") == b"x"
-    assert "DeleteConflict" in complaint(server, "delete", id) and "buckets" in complaint(server, "delete", id)
+    assert "DeleteConflict" in complaint(server, "delete", id) and "buckets" in complaint(
+        server, "delete", id
+    )
     client.delete_object(Bucket=bucket, Key="k")
     client.delete_bucket(Bucket=bucket)
     # The account's number works in place of its id.
@@ -109,8 +116,14 @@ def test_an_update_changes_only_the_named_attributes_and_applies_immediately(ser
 
 def test_only_administrators_manage_accounts(server, account):
     id, _ = account()
-    for words in (["create", new_name("account")], ["update", id, "--name", "x"], ["update", ALICE.id, "--admin", "true"], ["delete", id],
-                  ["delete", "nobody-of-this-name"], ["list"]):
+    for words in (
+        ["create", new_name("account")],
+        ["update", id, "--name", "x"],
+        ["update", ALICE.id, "--admin", "true"],
+        ["delete", id],
+        ["delete", "nobody-of-this-name"],
+        ["list"],
+    ):
         assert "AccessDenied" in complaint(server, *words, keys=keys_of(ALICE)), words
     server.admin_command("account", "delete", id)
 
@@ -118,11 +131,16 @@ def test_only_administrators_manage_accounts(server, account):
 def user_with(*actions, more=()):
     """Returns a function that creates a user of the root account with these permissions and returns
     its keys."""
+
     def make(server):
         iam, name = boto(server.endpoint, ROOT_KEYS, service="iam"), new_name("keeper")
         iam.create_user(UserName=name)
         statements = [{"Effect": "Allow", "Action": list(actions), "Resource": "*"}, *more]
-        iam.put_user_policy(UserName=name, PolicyName="p", PolicyDocument=json.dumps({"Version": "2012-10-17", "Statement": statements}))
+        iam.put_user_policy(
+            UserName=name,
+            PolicyName="p",
+            PolicyDocument=json.dumps({"Version": "2012-10-17", "Statement": statements}),
+        )
         pair = iam.create_access_key(UserName=name)["AccessKey"]
         return pair["AccessKeyId"], pair["SecretAccessKey"]
 
@@ -131,7 +149,10 @@ def user_with(*actions, more=()):
 
 def test_users_of_an_administrator_need_a_policy_to_manage_accounts(server, account):
     id, _ = account()
-    may, may_not = user_with("trioxide:Administer")(server), user_with("trioxide:ListUsers", "trioxide:CreateSecret", "s3:*")(server)
+    may, may_not = (
+        user_with("trioxide:Administer")(server),
+        user_with("trioxide:ListUsers", "trioxide:CreateSecret", "s3:*")(server),
+    )
     made = new_name("account")
     for words in (["create", made], ["update", id, "--name", "Kept"], ["delete", id]):
         assert "AccessDenied" in complaint(server, *words, keys=may_not), words
@@ -144,10 +165,19 @@ def test_users_of_an_administrator_need_a_policy_to_manage_accounts(server, acco
 
 def test_conditions_in_policies_also_apply_to_administration(server):
     here = {"IpAddress": {"aws:SourceIp": "127.0.0.0/8"}}
-    shut_out = user_with("trioxide:*", more=[{"Effect": "Deny", "Action": "*", "Resource": "*", "Condition": here}])(server)
-    done = server.admin_command("account", "create", new_name("account"), keys=shut_out, check=False)
+    shut_out = user_with(
+        "trioxide:*", more=[{"Effect": "Deny", "Action": "*", "Resource": "*", "Condition": here}]
+    )(server)
+    done = server.admin_command(
+        "account", "create", new_name("account"), keys=shut_out, check=False
+    )
     assert done.returncode == 1 and "AccessDenied" in done.stderr
-    let_in = user_with("s3:ListAllMyBuckets", more=[{"Effect": "Allow", "Action": "trioxide:Administer", "Resource": "*", "Condition": here}])(server)
+    let_in = user_with(
+        "s3:ListAllMyBuckets",
+        more=[
+            {"Effect": "Allow", "Action": "trioxide:Administer", "Resource": "*", "Condition": here}
+        ],
+    )(server)
     id = new_name("account")
     server.admin_command("account", "create", id, keys=let_in)
     server.admin_command("account", "delete", id, keys=let_in)
@@ -155,7 +185,9 @@ def test_conditions_in_policies_also_apply_to_administration(server):
 
 def test_permission_to_create_secrets_does_not_cover_administrators(server, account):
     (id, _), (chief, _) = account(), account("--admin")
-    keys = user_with("trioxide:CreateSecret", "trioxide:ImportSecret", "trioxide:RevokeSecret")(server)
+    keys = user_with("trioxide:CreateSecret", "trioxide:ImportSecret", "trioxide:RevokeSecret")(
+        server
+    )
     for words in (["create", "--rotate", chief], ["revoke", chief]):
         done = server.admin_command("secret", *words, keys=keys, check=False)
         assert done.returncode == 1 and "AccessDenied" in done.stderr, words
@@ -167,7 +199,9 @@ def test_permission_to_create_secrets_does_not_cover_administrators(server, acco
 def test_audit_lines_name_the_changed_account(new_server, tmp_path):
     audit = tmp_path / "audit.json"
     server = new_server(config=f'[log]\naudit = "{audit}"\n').start().wait_ready()
-    secret = json.loads(server.admin_command("account", "create", "named", "--admin").stdout)["secret_key"]
+    secret = json.loads(server.admin_command("account", "create", "named", "--admin").stdout)[
+        "secret_key"
+    ]
     server.admin_command("account", "delete", "named")
     assert server.stop() == 0
     lines = [json.loads(line) for line in audit.read_text().splitlines()]
@@ -191,13 +225,23 @@ def test_a_start_without_administrators_creates_a_new_root(new_server):
     server.admin_command("account", "delete", "root", keys=keys_of(ALICE))
     assert server.stop() == 0
     server.start().wait_ready()
-    again = tuple(re.findall(r"^ *export AWS_\w+=(\S+)$", server.log.read_text(), re.MULTILINE)[-2:])
-    assert again != root and listed(server, "root", keys=again)["admin"] and not listed(server, ALICE.id, keys=again)["admin"]
+    again = tuple(
+        re.findall(r"^ *export AWS_\w+=(\S+)$", server.log.read_text(), re.MULTILINE)[-2:]
+    )
+    assert (
+        again != root
+        and listed(server, "root", keys=again)["admin"]
+        and not listed(server, ALICE.id, keys=again)["admin"]
+    )
 
 
 def test_the_last_administrator_with_a_key_cannot_be_removed(new_server):
     server = new_server().start().wait_ready()
-    root = next(account["id"] for account in json.loads(server.admin_command("account", "list").stdout) if account["admin"])
+    root = next(
+        account["id"]
+        for account in json.loads(server.admin_command("account", "list").stdout)
+        if account["admin"]
+    )
     for words in (["delete", root], ["update", root, "--admin", "false"]):
         assert "no other cluster administrator has an access key" in complaint(server, *words)
     # An administrator without a key does not count.
@@ -216,26 +260,49 @@ def test_accounts_survive_a_restart_and_deleted_configured_ones_come_back(new_se
     server.admin_command("account", "delete", ALICE.id)
     assert server.stop() == 0
     server.start().wait_ready()
-    assert [found["Name"] for found in boto(server.endpoint, made).list_buckets()["Buckets"]] == ["data"]
+    assert [found["Name"] for found in boto(server.endpoint, made).list_buckets()["Buckets"]] == [
+        "data"
+    ]
     # The configuration restores the account, but not its revoked key.
     assert listed(server, ALICE.id)["access_keys"] == []
     with refused("InvalidAccessKeyId", 403):
         boto(server.endpoint, keys_of(ALICE)).list_buckets()
 
 
-@pytest.mark.parametrize("words, code", [
-    (["create", ALICE.id], "EntityAlreadyExists"), (["create", "123456789012"], "InvalidArgument"), (["create", "two words"], "InvalidArgument"),
-    (["create", "x" * 256], "InvalidArgument"), (["create", "a/b"], "InvalidArgument"), (["create", "*"], "InvalidArgument"), (["create", "Anonymous"], "InvalidArgument"),
-     (["create", "new", "--volume", "Not A Volume"], "InvalidArgument"),
-    (["create", "new", "--volume", "123456789012"], "InvalidArgument"), (["create", "new", "--email", "nobody"], "InvalidArgument"),
-    (["update", ALICE.id, "--name", ""], "InvalidArgument"), (["update", "nobody", "--name", "x"], "NoSuchEntity"), (["delete", "nobody"], "NoSuchEntity")])
+@pytest.mark.parametrize(
+    "words, code",
+    [
+        (["create", ALICE.id], "EntityAlreadyExists"),
+        (["create", "123456789012"], "InvalidArgument"),
+        (["create", "two words"], "InvalidArgument"),
+        (["create", "x" * 256], "InvalidArgument"),
+        (["create", "a/b"], "InvalidArgument"),
+        (["create", "*"], "InvalidArgument"),
+        (["create", "Anonymous"], "InvalidArgument"),
+        (["create", "new", "--volume", "Not A Volume"], "InvalidArgument"),
+        (["create", "new", "--volume", "123456789012"], "InvalidArgument"),
+        (["create", "new", "--email", "nobody"], "InvalidArgument"),
+        (["update", ALICE.id, "--name", ""], "InvalidArgument"),
+        (["update", "nobody", "--name", "x"], "NoSuchEntity"),
+        (["delete", "nobody"], "NoSuchEntity"),
+    ],
+)
 def test_invalid_accounts_are_refused(server, words, code):
     assert code in complaint(server, *words)
     assert listed(server, "new") is None
 
 
-@pytest.mark.parametrize("method, query, status", [
-    ("GET", "id=x", 400), ("PUT", "", 400), ("PUT", "id=x&surname=y", 400), ("POST", "id=x&volume=v", 400), ("DELETE", "id=x&admin=true", 400), ("PATCH", "id=x", 405)])
+@pytest.mark.parametrize(
+    "method, query, status",
+    [
+        ("GET", "id=x", 400),
+        ("PUT", "", 400),
+        ("PUT", "id=x&surname=y", 400),
+        ("POST", "id=x&volume=v", 400),
+        ("DELETE", "id=x&admin=true", 400),
+        ("PATCH", "id=x", 405),
+    ],
+)
 def test_parameters_of_other_methods_are_refused(server, method, query, status):
     request = Request(method, "/admin/v1/accounts", query)
     assert exchange(server.admin, Signer(*ROOT_KEYS).sign(request, server.admin)).status == status

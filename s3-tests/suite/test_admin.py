@@ -37,7 +37,9 @@ def test_the_first_start_creates_a_root_key_and_prints_it_once(new_server):
     # No file on the disk contains the secret in plain text.
     for folder, _, files in os.walk(server.data):
         for name in files:
-            assert keys[1].encode() not in pathlib.Path(folder, name).read_bytes(), f"{folder}/{name}"
+            assert keys[1].encode() not in pathlib.Path(folder, name).read_bytes(), (
+                f"{folder}/{name}"
+            )
 
 
 def test_configured_users_and_buckets_exist_and_a_restart_changes_nothing(new_server):
@@ -63,7 +65,10 @@ def test_a_first_start_that_fails_late_has_printed_the_root_key(new_server):
     wait_until(lambda: not server.alive(), 30, "the server exits")
     text = server.log.read_text()
     assert 'policy "empty": document' in text, text
-    keys = tuple(re.search(rf"^ *export {name}=(\S+)$", text, re.MULTILINE)[1] for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"))
+    keys = tuple(
+        re.search(rf"^ *export {name}=(\S+)$", text, re.MULTILINE)[1]
+        for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
+    )
     server.config.write_text("")
     server.start().wait_ready()
     boto(server.endpoint, keys).create_bucket(Bucket="first")
@@ -72,7 +77,10 @@ def test_a_first_start_that_fails_late_has_printed_the_root_key(new_server):
 def test_invalid_users_and_buckets_are_reported_before_data_is_opened(tmp_path):
     path = tmp_path / "trioxide.toml"
     path.write_text('[[bucket]]\nname = "Not_A_Name"\n')
-    for words in (["config", "--config", path], ["server", "--config", path, "--data", tmp_path / "data"]):
+    for words in (
+        ["config", "--config", path],
+        ["server", "--config", path, "--data", tmp_path / "data"],
+    ):
         done = subprocess.run([binary(), *words], capture_output=True, text=True, timeout=30)
         assert done.returncode != 0 and 'bucket "Not_A_Name"' in done.stderr, done.stderr
     assert not (tmp_path / "data").exists()
@@ -81,19 +89,50 @@ def test_invalid_users_and_buckets_are_reported_before_data_is_opened(tmp_path):
 def test_an_address_in_use_is_reported(server, tmp_path):
     for flag, address in (("--s3-addr", server.endpoint), ("--admin-addr", server.admin)):
         address = address.removeprefix("http://")
-        other = ["--s3-addr", "127.0.0.1:0"] if flag == "--admin-addr" else ["--admin-addr", "127.0.0.1:0"]
-        done = subprocess.run([binary(), "server", "--data", tmp_path / "data", flag, address, *other], capture_output=True, text=True, timeout=30)
+        other = (
+            ["--s3-addr", "127.0.0.1:0"]
+            if flag == "--admin-addr"
+            else ["--admin-addr", "127.0.0.1:0"]
+        )
+        done = subprocess.run(
+            [binary(), "server", "--data", tmp_path / "data", flag, address, *other],
+            capture_output=True,
+            text=True,
+            timeout=30,
+        )
         assert done.returncode != 0 and f"listening on {address}" in done.stderr, done.stderr
 
 
-@pytest.mark.parametrize("config, word", [("[gateway]\ns3_adress = 1\n", "s3_addr"), ("nonsense = 1\n", "nonsense"), ("[log]\nlevel = 7\n", "level"),
-                                          ("[gateway\n", "")])
+@pytest.mark.parametrize(
+    "config, word",
+    [
+        ("[gateway]\ns3_adress = 1\n", "s3_addr"),
+        ("nonsense = 1\n", "nonsense"),
+        ("[log]\nlevel = 7\n", "level"),
+        ("[gateway\n", ""),
+    ],
+)
 def test_an_invalid_configuration_is_refused_and_the_setting_named(tmp_path, config, word):
     path = tmp_path / "trioxide.toml"
     path.write_text(config)
-    done = subprocess.run([binary(), "server", "--config", path, "--data", tmp_path / "data", "--s3-addr", "127.0.0.1:0"],
-                          capture_output=True, text=True, timeout=30)
-    assert done.returncode != 0 and word in done.stderr and "panicked" not in done.stderr, done.stderr
+    done = subprocess.run(
+        [
+            binary(),
+            "server",
+            "--config",
+            path,
+            "--data",
+            tmp_path / "data",
+            "--s3-addr",
+            "127.0.0.1:0",
+        ],
+        capture_output=True,
+        text=True,
+        timeout=30,
+    )
+    assert done.returncode != 0 and word in done.stderr and "panicked" not in done.stderr, (
+        done.stderr
+    )
 
 
 def test_health_is_public_and_reveals_nothing(server):
@@ -107,7 +146,9 @@ def test_metrics_have_the_format_of_prometheus(server, s3):
     status, body = http_get(server.admin + "/metrics")
     assert status == 200
     lines = [line for line in body.decode().splitlines() if line and not line.startswith("#")]
-    assert lines and all(re.fullmatch(r"[a-zA-Z_:][a-zA-Z0-9_:]*(\{.*\})? [-+0-9.eEinfNa]+", line) for line in lines), lines[:5]
+    assert lines and all(
+        re.fullmatch(r"[a-zA-Z_:][a-zA-Z0-9_:]*(\{.*\})? [-+0-9.eEinfNa]+", line) for line in lines
+    ), lines[:5]
     assert any("request" in line for line in lines)
 
 
@@ -116,11 +157,17 @@ def test_metrics_are_for_local_requests_by_address(server):
 
     Requests that a proxy on this machine forwards do not count as local.
     """
-    for headers in ([("host", "evil.example")], [("host", "127.0.0.1"), ("x-forwarded-for", "203.0.113.7")]):
-        assert exchange(server.admin, Request("GET", "/metrics", headers=headers)).status == 403, headers
+    for headers in (
+        [("host", "evil.example")],
+        [("host", "127.0.0.1"), ("x-forwarded-for", "203.0.113.7")],
+    ):
+        assert exchange(server.admin, Request("GET", "/metrics", headers=headers)).status == 403, (
+            headers
+        )
 
 
 # --- secrets ---
+
 
 def ask_secret(server, method, path, keys, body=b""):
     request = Request(method, path, body=body)
@@ -159,10 +206,15 @@ def test_a_secret_is_shown_once_and_replaced_only_after_it_was_revoked(users):
 
 def _fails(server, keys):
     from botocore.exceptions import ClientError
+
     try:
         boto(server.endpoint, keys).list_buckets()
     except ClientError as error:
-        return error.response["Error"]["Code"] in ("SignatureDoesNotMatch", "InvalidAccessKeyId", "AccessDenied")
+        return error.response["Error"]["Code"] in (
+            "SignatureDoesNotMatch",
+            "InvalidAccessKeyId",
+            "AccessDenied",
+        )
     return False
 
 
@@ -173,13 +225,22 @@ def test_revoking_a_secret_also_disables_existing_urls(users):
     url = s3.generate_presigned_url("list_objects_v2", Params={"Bucket": name})
     assert http_get(url)[0] == 200
     assert ask_secret(users, "DELETE", "/secret", keys_of(BOB)).status in (200, 204)
-    wait_until(lambda: _fails(users, keys_of(BOB)) and http_get(url)[0] == 403, 6, "the key and the URL are refused")
+    wait_until(
+        lambda: _fails(users, keys_of(BOB)) and http_get(url)[0] == 403,
+        6,
+        "the key and the URL are refused",
+    )
 
 
 @pytest.mark.parametrize("method", ["PUT", "DELETE"])
 def test_users_can_only_change_their_own_secret(users, method):
-    for keys, path in ((keys_of(BOB), f"/secret/{ALICE.id}"), (None, "/secret"), (None, f"/secret/{BOB.id}"),
-                       ((BOB.access_key, "wrong"), "/secret"), (("AKIDNOBODY", "x"), "/secret")):
+    for keys, path in (
+        (keys_of(BOB), f"/secret/{ALICE.id}"),
+        (None, "/secret"),
+        (None, f"/secret/{BOB.id}"),
+        ((BOB.access_key, "wrong"), "/secret"),
+        (("AKIDNOBODY", "x"), "/secret"),
+    ):
         response = ask_secret(users, method, path, keys)
         assert response.status in (401, 403), (path, str(response))
     boto(users.endpoint, keys_of(ALICE)).list_buckets()
@@ -190,24 +251,46 @@ def test_an_administrator_can_replace_any_secret(users):
     assert ask_secret(users, "DELETE", f"/secret/{BOB.id}", ROOT_KEYS).status in (200, 204)
     wait_until(lambda: _fails(users, keys_of(BOB)), 6, "the revoked key is refused")
     assert ask_secret(users, "DELETE", f"/secret/{BOB.id}", ROOT_KEYS).status == 404
-    boto(users.endpoint, secret_of(ask_secret(users, "PUT", f"/secret/{BOB.id}", ROOT_KEYS))).list_buckets()
+    boto(
+        users.endpoint, secret_of(ask_secret(users, "PUT", f"/secret/{BOB.id}", ROOT_KEYS))
+    ).list_buckets()
     assert ask_secret(users, "PUT", "/secret/nobody-of-this-name", ROOT_KEYS).status == 404
 
 
 # --- the command line ---
 
-COMMANDS = [["status"], ["om", "roles"], ["scm", "roles"], ["scm", "safe-mode"], ["scm", "pipelines"], ["scm", "containers"], ["datanode", "list"], ["account", "list"]]
+COMMANDS = [
+    ["status"],
+    ["om", "roles"],
+    ["scm", "roles"],
+    ["scm", "safe-mode"],
+    ["scm", "pipelines"],
+    ["scm", "containers"],
+    ["datanode", "list"],
+    ["account", "list"],
+]
 
 
 @pytest.mark.parametrize("words", COMMANDS, ids=" ".join)
 def test_admin_commands_work_only_for_administrators(server, words):
     assert json.loads(server.admin_command(*words).stdout) is not None
-    text = subprocess.run([binary(), "admin", "--endpoint", server.admin, *words], capture_output=True, text=True, timeout=60,
-                          env={**os.environ, "AWS_ACCESS_KEY_ID": ROOT_KEYS[0], "AWS_SECRET_ACCESS_KEY": ROOT_KEYS[1]})
+    text = subprocess.run(
+        [binary(), "admin", "--endpoint", server.admin, *words],
+        capture_output=True,
+        text=True,
+        timeout=60,
+        env={
+            **os.environ,
+            "AWS_ACCESS_KEY_ID": ROOT_KEYS[0],
+            "AWS_SECRET_ACCESS_KEY": ROOT_KEYS[1],
+        },
+    )
     assert text.returncode == 0, text.stderr
     for keys in (keys_of(ALICE), (ROOT_KEYS[0], "wrong"), ("AKIDNOBODY", "x")):
         refused = server.admin_command(*words, keys=keys, check=False)
-        assert refused.returncode != 0 and refused.stderr.strip() and "panicked" not in refused.stderr, (keys[0], refused)
+        assert (
+            refused.returncode != 0 and refused.stderr.strip() and "panicked" not in refused.stderr
+        ), (keys[0], refused)
 
 
 def test_the_command_line_creates_and_revokes_secrets(users):
@@ -220,17 +303,28 @@ def test_the_command_line_creates_and_revokes_secrets(users):
 
 
 def test_a_command_without_a_server_names_the_endpoint(server):
-    done = subprocess.run([binary(), "admin", "--endpoint", "http://127.0.0.1:1", "status"], capture_output=True, text=True, timeout=60,
-                          env={**os.environ, "AWS_ACCESS_KEY_ID": "x", "AWS_SECRET_ACCESS_KEY": "y"})
+    done = subprocess.run(
+        [binary(), "admin", "--endpoint", "http://127.0.0.1:1", "status"],
+        capture_output=True,
+        text=True,
+        timeout=60,
+        env={**os.environ, "AWS_ACCESS_KEY_ID": "x", "AWS_SECRET_ACCESS_KEY": "y"},
+    )
     assert done.returncode != 0 and "127.0.0.1:1" in done.stderr
 
 
 def test_tokens_differ():
-    tokens = {subprocess.run([binary(), "token"], capture_output=True, text=True, check=True).stdout.strip() for _ in range(3)}
+    tokens = {
+        subprocess.run(
+            [binary(), "token"], capture_output=True, text=True, check=True
+        ).stdout.strip()
+        for _ in range(3)
+    }
     assert len(tokens) == 3 and all(len(token) >= 32 for token in tokens)
 
 
 # --- logs and files ---
+
 
 def test_every_request_has_one_audit_line_without_secrets(new_server, tmp_path):
     audit = tmp_path / "audit.json"
@@ -239,8 +333,12 @@ def test_every_request_has_one_audit_line_without_secrets(new_server, tmp_path):
     s3 = boto(server.endpoint, keys_of(ALICE), signature_version="s3v4")
     s3.create_bucket(Bucket="audited")
     ids = []
-    for key in ("plain", "with\nline\rbreaks \x1b[31m\""):
-        ids.append(s3.put_object(Bucket="audited", Key=key, Body=b"x")["ResponseMetadata"]["HTTPHeaders"]["x-amz-request-id"])
+    for key in ("plain", 'with\nline\rbreaks \x1b[31m"'):
+        ids.append(
+            s3.put_object(Bucket="audited", Key=key, Body=b"x")["ResponseMetadata"]["HTTPHeaders"][
+                "x-amz-request-id"
+            ]
+        )
     body_of(s3, "audited", "plain")
     url = s3.generate_presigned_url("get_object", Params={"Bucket": "audited", "Key": "plain"})
     assert http_get(url)[0] == 200
@@ -253,7 +351,12 @@ def test_every_request_has_one_audit_line_without_secrets(new_server, tmp_path):
     for request_id in ids:
         assert text.count(request_id) == 1
     everything = text + server.log.read_text()
-    for hidden in (ALICE.secret_key, BOB.secret_key, ROOT_KEYS[1], url.rpartition("Signature=")[2][:64]):
+    for hidden in (
+        ALICE.secret_key,
+        BOB.secret_key,
+        ROOT_KEYS[1],
+        url.rpartition("Signature=")[2][:64],
+    ):
         assert hidden not in everything
     assert "\x1b" not in everything
 
@@ -290,7 +393,9 @@ def test_revoked_keys_stay_revoked_and_replaced_keys_end(new_server):
     boto(server.endpoint, root).list_buckets()
     boto(server.endpoint, keys_of(BOB)).list_buckets()
     # A new key in the configuration gives Alice access again.
-    server.config.write_text(server.config.read_text().replace(ALICE.access_key, ALICE.access_key[::-1]))
+    server.config.write_text(
+        server.config.read_text().replace(ALICE.access_key, ALICE.access_key[::-1])
+    )
     assert server.stop() == 0
     server.start().wait_ready()
     boto(server.endpoint, (ALICE.access_key[::-1], ALICE.secret_key)).list_buckets()
@@ -311,9 +416,16 @@ def test_admin_requests_have_audit_lines_and_request_ids(new_server, tmp_path):
     assert nothing.status == 404 and json.loads(nothing.body)["code"] == "NoSuchRoute"
     assert server.stop() == 0
     lines = [json.loads(line) for line in audit.read_text().splitlines()]
-    told = [(line["operation"], line["path"], line["user"], line["status"], line["error"]) for line in lines]
-    assert told == [("AdminRevokeSecret", f"/secret/{ALICE.id}", "root", 200, None), ("AdminCreateSecret", f"/secret/{ALICE.id}", "root", 200, None),
-                    ("AdminRevokeSecret", f"/secret/{ALICE.id}", BOB.id, 403, "AccessDenied"), (None, "/admin/v1/nothing", None, 404, "NoSuchRoute")]
+    told = [
+        (line["operation"], line["path"], line["user"], line["status"], line["error"])
+        for line in lines
+    ]
+    assert told == [
+        ("AdminRevokeSecret", f"/secret/{ALICE.id}", "root", 200, None),
+        ("AdminCreateSecret", f"/secret/{ALICE.id}", "root", 200, None),
+        ("AdminRevokeSecret", f"/secret/{ALICE.id}", BOB.id, 403, "AccessDenied"),
+        (None, "/admin/v1/nothing", None, 404, "NoSuchRoute"),
+    ]
     assert lines[2]["request_id"] == error["request_id"]
     everything = audit.read_text() + server.log.read_text()
     for hidden in (made["secret_key"], ROOT_KEYS[1], BOB.secret_key):
@@ -323,24 +435,43 @@ def test_admin_requests_have_audit_lines_and_request_ids(new_server, tmp_path):
 def test_audit_lines_name_the_changed_user_and_the_key_of_a_wrong_signature(new_server, tmp_path):
     audit = tmp_path / "audit.json"
     server = new_server(config=f'[log]\naudit = "{audit}"\n').start().wait_ready()
-    iam, policy = boto(server.endpoint, keys_of(ALICE), service="iam"), "arn:aws:iam::aws:policy/AmazonS3FullAccess"
+    iam, policy = (
+        boto(server.endpoint, keys_of(ALICE), service="iam"),
+        "arn:aws:iam::aws:policy/AmazonS3FullAccess",
+    )
     iam.create_user(UserName="ada")
     iam.attach_user_policy(UserName="ada", PolicyArn=policy)
-    change = urlencode({"Aaa": "x" * 600, "Action": "DetachUserPolicy", "PolicyArn": policy, "UserName": "ada"})
+    change = urlencode(
+        {"Aaa": "x" * 600, "Action": "DetachUserPolicy", "PolicyArn": policy, "UserName": "ada"}
+    )
     request = Signer(*keys_of(ALICE)).sign(Request("POST", "/admin/v1/iam", change), server.admin)
     assert exchange(server.admin, request).status == 200
     wrong = (ALICE.access_key, "wrong")
-    for service, endpoint in (("s3", server.endpoint), ("iam", server.endpoint), ("iam", server.admin)):
+    for service, endpoint in (
+        ("s3", server.endpoint),
+        ("iam", server.endpoint),
+        ("iam", server.admin),
+    ):
         with refused("SignatureDoesNotMatch", 403):
             client = boto(endpoint, wrong, service=service)
             client.list_buckets() if service == "s3" else client.list_users()
-    assert exchange(server.admin, Signer(*wrong).sign(Request("GET", "/admin/v1/status"), server.admin)).status == 403
+    assert (
+        exchange(
+            server.admin, Signer(*wrong).sign(Request("GET", "/admin/v1/status"), server.admin)
+        ).status
+        == 403
+    )
     assert server.stop() == 0
     lines = [json.loads(line) for line in audit.read_text().splitlines()]
     both = {"UserName": "ada", "PolicyArn": policy}
     assert [(line["operation"], line.get("parameters")) for line in lines[:3]] == [
-        ("iam:CreateUser", {"UserName": "ada"}), ("iam:AttachUserPolicy", both), ("iam:DetachUserPolicy", both)]
-    claims = [(line["access_key"], line["user"], line.get("claimed_access_key")) for line in lines[3:]]
+        ("iam:CreateUser", {"UserName": "ada"}),
+        ("iam:AttachUserPolicy", both),
+        ("iam:DetachUserPolicy", both),
+    ]
+    claims = [
+        (line["access_key"], line["user"], line.get("claimed_access_key")) for line in lines[3:]
+    ]
     assert claims == [(None, None, ALICE.access_key)] * 4
 
 
@@ -362,7 +493,9 @@ def test_an_unsigned_call_writes_a_short_audit_line(new_server, tmp_path):
 
 def test_a_failed_command_prints_the_reason(server):
     done = server.admin_command("om", "transfer", "--to", "2", check=False)
-    assert done.returncode == 1 and "InvalidArgument (400): not a voting member" in done.stderr, done.stderr
+    assert done.returncode == 1 and "InvalidArgument (400): not a voting member" in done.stderr, (
+        done.stderr
+    )
 
 
 def test_the_command_line_only_accepts_answers_from_admin_listeners(server):
@@ -374,17 +507,34 @@ def test_the_command_line_only_accepts_answers_from_admin_listeners(server):
             self.send_response(200)
             self.end_headers()
             self.wfile.write(b"hello")
+
         do_GET = do_PUT = do_POST = do_DELETE = answer
 
         def log_message(self, *_):
             pass
+
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Stranger) as stranger:
         threading.Thread(target=stranger.serve_forever, daemon=True).start()
         for endpoint in (f"http://127.0.0.1:{stranger.server_port}", server.endpoint):
-            for words in (["status"], ["secret", "revoke", "alice"], ["account", "list"], ["datanode", "list"]):
+            for words in (
+                ["status"],
+                ["secret", "revoke", "alice"],
+                ["account", "list"],
+                ["datanode", "list"],
+            ):
                 env = {**os.environ, "AWS_ACCESS_KEY_ID": "AKID", "AWS_SECRET_ACCESS_KEY": "secret"}
-                done = subprocess.run([binary(), "admin", "--endpoint", endpoint, *words], env=env, capture_output=True, text=True, timeout=60)
-                assert done.returncode == 3 and "not an admin listener" in done.stderr and not done.stdout, (endpoint, words, done)
+                done = subprocess.run(
+                    [binary(), "admin", "--endpoint", endpoint, *words],
+                    env=env,
+                    capture_output=True,
+                    text=True,
+                    timeout=60,
+                )
+                assert (
+                    done.returncode == 3
+                    and "not an admin listener" in done.stderr
+                    and not done.stdout
+                ), (endpoint, words, done)
         stranger.shutdown()
 
 
@@ -393,9 +543,24 @@ def test_an_admin_command_sent_to_the_s3_port_has_no_effect(server, root, tmp_pa
     secret.write_text("a/secret+that=has-come-to-the-wrong-port")
 
     def ask(*words):
-        env = {**os.environ, "AWS_ACCESS_KEY_ID": ROOT_KEYS[0], "AWS_SECRET_ACCESS_KEY": ROOT_KEYS[1]}
-        done = subprocess.run([binary(), "admin", "--endpoint", server.endpoint, *words], env=env, capture_output=True, text=True, timeout=60)
-        assert done.returncode == 3 and "is an S3 endpoint, not an admin listener" in done.stderr and not done.stdout, done
+        env = {
+            **os.environ,
+            "AWS_ACCESS_KEY_ID": ROOT_KEYS[0],
+            "AWS_SECRET_ACCESS_KEY": ROOT_KEYS[1],
+        }
+        done = subprocess.run(
+            [binary(), "admin", "--endpoint", server.endpoint, *words],
+            env=env,
+            capture_output=True,
+            text=True,
+            timeout=60,
+        )
+        assert (
+            done.returncode == 3
+            and "is an S3 endpoint, not an admin listener" in done.stderr
+            and not done.stdout
+        ), done
+
     ask("secret", "create")
     assert "secret" not in [bucket["Name"] for bucket in root.list_buckets()["Buckets"]]
     root.create_bucket(Bucket="secret")
@@ -415,7 +580,9 @@ def test_the_admin_listener_limits_and_closes_slow_connections(new_server):
         connection.send(b"GET /health/live HTTP/1.1\r\nhost: h\r\nx-slow:")
     assert slow[0].closed_by_peer(timeout=20)
     # The connections beyond the limit, which were still in the accept queue, are closed too.
-    wait_until(lambda: http_get(server.admin + "/health/live")[0] == 200, 30, "the listener responds again")
+    wait_until(
+        lambda: http_get(server.admin + "/health/live")[0] == 200, 30, "the listener responds again"
+    )
     for connection in slow:
         connection.close()
 
@@ -430,14 +597,37 @@ def test_an_incomplete_request_does_not_delay_the_shutdown(new_server):
         begin = time.monotonic()
         assert server.stop() == 0
         assert time.monotonic() - begin < 8
-    assert "drain timeout" not in server.log.read_text() and "timed out waiting for tasks" not in server.log.read_text()
+    assert (
+        "drain timeout" not in server.log.read_text()
+        and "timed out waiting for tasks" not in server.log.read_text()
+    )
 
 
-ROUTES = [("GET", path, "") for path in ("status", "om/roles", "scm/roles", "scm/safe-mode", "scm/pipelines", "scm/containers", "datanodes", "accounts", "kms/keys",
-                                          "notifications")] + [
-    ("GET", "explain", "id=" + "0" * 32), ("GET", "acl", "object=s3v"), ("PUT", "acl", "object=s3v&acl=world%3A%3Aa"), ("POST", "acl", "object=s3v&acl=world%3A%3Aa"),
-    ("POST", "om/transfer", ""), ("POST", "scm/transfer", ""), ("DELETE", "scm/safe-mode", ""), ("PUT", "kms/keys", "name=taken"),
-    ("POST", "iam", f"Action=ListUsers&AccountId={BOB.account}")]
+ROUTES = [
+    ("GET", path, "")
+    for path in (
+        "status",
+        "om/roles",
+        "scm/roles",
+        "scm/safe-mode",
+        "scm/pipelines",
+        "scm/containers",
+        "datanodes",
+        "accounts",
+        "kms/keys",
+        "notifications",
+    )
+] + [
+    ("GET", "explain", "id=" + "0" * 32),
+    ("GET", "acl", "object=s3v"),
+    ("PUT", "acl", "object=s3v&acl=world%3A%3Aa"),
+    ("POST", "acl", "object=s3v&acl=world%3A%3Aa"),
+    ("POST", "om/transfer", ""),
+    ("POST", "scm/transfer", ""),
+    ("DELETE", "scm/safe-mode", ""),
+    ("PUT", "kms/keys", "name=taken"),
+    ("POST", "iam", f"Action=ListUsers&AccountId={BOB.account}"),
+]
 
 
 @pytest.mark.parametrize("method, path, query", ROUTES, ids=lambda value: str(value)[:24])
@@ -452,13 +642,25 @@ def test_only_administrators_can_use_the_admin_api(server, method, path, query):
     pair = iam.create_access_key(UserName=name)["AccessKey"]
     user = pair["AccessKeyId"], pair["SecretAccessKey"]
     session = boto(server.endpoint, user, service="sts").get_session_token()["Credentials"]
-    asked = exchange(server.admin, Signer(*keys_of(ALICE)).sign(Request("POST", "/delegation-token"), server.admin))
+    asked = exchange(
+        server.admin,
+        Signer(*keys_of(ALICE)).sign(Request("POST", "/delegation-token"), server.admin),
+    )
     token = json.loads(asked.body)["Credentials"]
     of_admin = boto(server.endpoint, ROOT_KEYS, service="iam")
     of_admin.create_user(UserName=name)
     plain = of_admin.create_access_key(UserName=name)["AccessKey"]
-    temporary = [((given["AccessKeyId"], given["SecretAccessKey"]), given["SessionToken"]) for given in (session, token)]
-    for keys, along in [(None, None), (keys_of(ALICE), None), (user, None), ((plain["AccessKeyId"], plain["SecretAccessKey"]), None), *temporary]:
+    temporary = [
+        ((given["AccessKeyId"], given["SecretAccessKey"]), given["SessionToken"])
+        for given in (session, token)
+    ]
+    for keys, along in [
+        (None, None),
+        (keys_of(ALICE), None),
+        (user, None),
+        ((plain["AccessKeyId"], plain["SecretAccessKey"]), None),
+        *temporary,
+    ]:
         request = Request(method, f"/admin/v1/{path}", query)
         if keys is None:
             request.set("host", server.admin[7:]).set("content-length", "0")
@@ -467,7 +669,10 @@ def test_only_administrators_can_use_the_admin_api(server, method, path, query):
                 request.set("x-amz-security-token", along)
             Signer(*keys).sign(request, server.admin)
         response = exchange(server.admin, request)
-        assert (response.status, json.loads(response.body)["code"]) == (403, "AccessDenied"), (keys, str(response))
+        assert (response.status, json.loads(response.body)["code"]) == (403, "AccessDenied"), (
+            keys,
+            str(response),
+        )
 
 
 def test_presigned_urls_do_not_work_for_administration(server):
@@ -475,11 +680,19 @@ def test_presigned_urls_do_not_work_for_administration(server):
     signing."""
     signer = Signer(*ROOT_KEYS)
     request = Request("GET", "/admin/v1/status")
-    assert exchange(server.admin, signer.presign(Request("GET", "/admin/v1/status"), server.admin)).status == 403
+    assert (
+        exchange(
+            server.admin, signer.presign(Request("GET", "/admin/v1/status"), server.admin)
+        ).status
+        == 403
+    )
     signed = signer.sign(request, server.admin)
     assert exchange(server.admin, signed).status == 200
     assert exchange(server.admin, signed.set("x-amz-late", "1")).status == 403
-    assert exchange(server.admin, signed.without("x-amz-late").set("host", "other.example")).status == 403
+    assert (
+        exchange(server.admin, signed.without("x-amz-late").set("host", "other.example")).status
+        == 403
+    )
 
 
 def test_a_signed_s3_request_is_not_valid_for_administration(users):

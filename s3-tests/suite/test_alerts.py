@@ -42,6 +42,7 @@ def wait_fired(before, urls, *names, timeout=60, cause=lambda: None):
         cause()
         fired.update(alerts.firing(before, alerts.scrape(*urls)))
         return fired.issuperset(names)
+
     try:
         wait_until(have_fired, timeout, "the alerts fire", pause=0.5)
     except TimeoutError:
@@ -51,9 +52,11 @@ def wait_fired(before, urls, *names, timeout=60, cause=lambda: None):
 @pytest.fixture
 def healthy(new_server):
     """Starts a healthy server, and returns it with its metrics."""
+
     def start(**options):
         server = new_server(**options).start().wait_ready()
         return server, alerts.scrape(server.admin)
+
     return start
 
 
@@ -62,9 +65,15 @@ def wait_leading(server):
 
     These metrics are updated every two seconds, so they can be stale right after startup.
     """
+
     def is_leading():
-        flags = [value for name, value in alerts.scrape(server.admin).items() if name.startswith("raft_is_leader")]
+        flags = [
+            value
+            for name, value in alerts.scrape(server.admin).items()
+            if name.startswith("raft_is_leader")
+        ]
         return flags and all(flags)
+
     wait_until(is_leading, 10, "the server reports that it leads its groups")
 
 
@@ -83,8 +92,10 @@ def test_a_healthy_server_fires_no_alert(healthy):
 
 def test_the_dashboard_has_valid_queries_for_metrics_that_exist(tmp_path):
     dashboard = alerts.RULES.with_name("dashboard.json").read_text()
-    queries = [json.loads(text).replace("$__rate_interval", "5m")
-               for text in re.findall(r'"expr": (".*")', dashboard)]
+    queries = [
+        json.loads(text).replace("$__rate_interval", "5m")
+        for text in re.findall(r'"expr": (".*")', dashboard)
+    ]
     rules = [{"record": f"panel{number}", "expr": query} for number, query in enumerate(queries)]
     (tmp_path / "rules").write_text(json.dumps({"groups": [{"name": "panels", "rules": rules}]}))
     subprocess.run(["promtool", "check", "rules", tmp_path / "rules"], check=True)
@@ -118,7 +129,15 @@ def test_damaged_data_fires_alerts(healthy):
     put_all(boto(server.endpoint, keys_of(ALICE), retries=8), 6)
     damage(server.data, 3)
     hasty = boto(server.endpoint, keys_of(ALICE))
-    wait_fired(before, [server.admin], "BlocksDamaged", "BlocksLost", "ReadsFailed", "RequestsFail", cause=lambda: readable(hasty, 6))
+    wait_fired(
+        before,
+        [server.admin],
+        "BlocksDamaged",
+        "BlocksLost",
+        "ReadsFailed",
+        "RequestsFail",
+        cause=lambda: readable(hasty, 6),
+    )
 
 
 def test_a_faulty_disk_fires_an_alert(healthy, tmp_path):
@@ -134,6 +153,7 @@ def test_a_faulty_disk_fires_an_alert(healthy, tmp_path):
             with open(path, "rb") as file:
                 os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
         readable(hasty, 6)
+
     wait_fired(before, [server.admin], "DiskReadErrors", cause=read)
 
 
@@ -150,8 +170,13 @@ def test_a_damaged_row_fires_alerts(healthy):
     tables.write_bytes(rows.replace(b"undamaged", b"?ndamaged"))
     server.start().wait_ready()
     wait_leading(server)
-    wait_fired(before, [server.admin], "InvariantViolated", "MemberHasProblem",
-               cause=lambda: s3.put_object(Bucket="bucket", Key="other", Body=b"x"))
+    wait_fired(
+        before,
+        [server.admin],
+        "InvariantViolated",
+        "MemberHasProblem",
+        cause=lambda: s3.put_object(Bucket="bucket", Key="other", Body=b"x"),
+    )
 
 
 def test_an_incomplete_write_to_the_log_fires_an_alert(healthy, tmp_path):
@@ -166,7 +191,11 @@ def test_an_incomplete_write_to_the_log_fires_an_alert(healthy, tmp_path):
     faults.disk("raft/wal-", sync_delay=3)
     with ThreadPoolExecutor() as pool:
         change = pool.submit(s3.put_bucket_cors, Bucket="bucket", CORSConfiguration=rules)
-        wait_until(lambda: origins[-1].encode() in log.read_bytes(), 30, "the entry is written, but not synced")
+        wait_until(
+            lambda: origins[-1].encode() in log.read_bytes(),
+            30,
+            "the entry is written, but not synced",
+        )
         server.kill()
     assert change.exception() is not None, "the change was acknowledged before it was synced"
     faults.disk()
@@ -175,16 +204,25 @@ def test_an_incomplete_write_to_the_log_fires_an_alert(healthy, tmp_path):
     wait_fired(before, [server.admin], "LogIncomplete")
 
 
-@pytest.mark.parametrize("config, alert", [
-    ("[gateway]\nmax_connections_per_address = 1\n", "ConnectionsRefused"),
-    ('memory = "192MiB"\n', "SlowClientsEnded"),
-])
+@pytest.mark.parametrize(
+    "config, alert",
+    [
+        ("[gateway]\nmax_connections_per_address = 1\n", "ConnectionsRefused"),
+        ('memory = "192MiB"\n', "SlowClientsEnded"),
+    ],
+)
 def test_stalled_uploads_fire_alerts(healthy, config, alert):
     server, before = healthy(config=config)
     boto(server.endpoint, keys_of(ALICE)).create_bucket(Bucket="bucket")
     stalled = []
-    wait_fired(before, [server.admin], alert,
-               cause=lambda: stalled.extend(slow_upload(server, ALICE, "bucket", 1 << 30) for _ in range(50)))
+    wait_fired(
+        before,
+        [server.admin],
+        alert,
+        cause=lambda: stalled.extend(
+            slow_upload(server, ALICE, "bucket", 1 << 30) for _ in range(50)
+        ),
+    )
     for connection in stalled:
         connection.close()
 
@@ -205,7 +243,12 @@ def test_lost_audit_lines_fire_an_alert(healthy, tmp_path):
     server, before = healthy(config=f'[log]\naudit = "{audit}"\n')
     audit.unlink(missing_ok=True)
     os.symlink("/dev/full", audit)
-    wait_fired(before, [server.admin], "AuditLogIncomplete", cause=lambda: http_get(server.endpoint + "/bucket/key"))
+    wait_fired(
+        before,
+        [server.admin],
+        "AuditLogIncomplete",
+        cause=lambda: http_get(server.endpoint + "/bucket/key"),
+    )
 
 
 def test_a_certificate_without_its_key_fires_an_alert(healthy, tmp_path):
@@ -216,12 +259,34 @@ def test_a_certificate_without_its_key_fires_an_alert(healthy, tmp_path):
 
 
 def test_a_certificate_that_expires_soon_fires_an_alert(healthy, tmp_path):
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=short",
-                    "-days", "3", "-keyout", tmp_path / "shown.key", "-out", tmp_path / "shown.pem"], check=True, capture_output=True)
+    subprocess.run(
+        [
+            "openssl",
+            "req",
+            "-x509",
+            "-newkey",
+            "ec",
+            "-pkeyopt",
+            "ec_paramgen_curve:P-256",
+            "-nodes",
+            "-subj",
+            "/CN=short",
+            "-days",
+            "3",
+            "-keyout",
+            tmp_path / "shown.key",
+            "-out",
+            tmp_path / "shown.pem",
+        ],
+        check=True,
+        capture_output=True,
+    )
     (tmp_path / "shown.key").chmod(0o600)
     server, before = healthy(config=section("gateway", tmp_path))
     wait_leading(server)
-    assert alerts.firing(before, alerts.scrape(server.admin)) - OF_THIS_MACHINE == {"CertificateExpires"}
+    assert alerts.firing(before, alerts.scrape(server.admin)) - OF_THIS_MACHINE == {
+        "CertificateExpires"
+    }
 
 
 def test_events_that_cannot_be_delivered_fire_alerts(healthy, tmp_path):
@@ -229,7 +294,14 @@ def test_events_that_cannot_be_delivered_fire_alerts(healthy, tmp_path):
     s3 = boto(server.endpoint, keys_of(ALICE))
     for bucket, destination in (("short", "audit"), ("long", "other-one")):
         s3.create_bucket(Bucket=bucket)
-        notify(s3, bucket, {"QueueArn": f"arn:trioxide:sqs::{destination}:webhook", "Events": ["s3:ObjectCreated:*"]})
+        notify(
+            s3,
+            bucket,
+            {
+                "QueueArn": f"arn:trioxide:sqs::{destination}:webhook",
+                "Events": ["s3:ObjectCreated:*"],
+            },
+        )
         s3.put_object(Bucket=bucket, Key="k", Body=b"x")
     wait_fired(before, [server.admin], "EventsSetAside", "EventsDelayed")
 
@@ -244,7 +316,14 @@ def test_a_clock_jump_fires_an_alert(healthy, tmp_path):
 @pytest.fixture
 def cluster(tmp_path):
     cluster = Cluster(tmp_path / "cluster", binary())
-    cluster.create(om=3, scm=1, datanode=3, gateway=1, free_ports=True, extra='[scm]\nstale_after = "3s"\ndead_after = "6s"\n')
+    cluster.create(
+        om=3,
+        scm=1,
+        datanode=3,
+        gateway=1,
+        free_ports=True,
+        extra='[scm]\nstale_after = "3s"\ndead_after = "6s"\n',
+    )
     yield cluster
     for name in cluster.names():
         cluster.process(name).kill()
@@ -267,7 +346,11 @@ def test_problems_of_a_cluster_fire_alerts(cluster, tmp_path):
     wait_fired(before, urls, "ClockWrong")
     clock.clock_offset = 0
     # The clocks are compared every few seconds.
-    wait_until(lambda: alerts.firing(before, alerts.scrape(*urls)) <= OF_THIS_MACHINE, 30, "no alert fires when the clock is right")
+    wait_until(
+        lambda: alerts.firing(before, alerts.scrape(*urls)) <= OF_THIS_MACHINE,
+        30,
+        "no alert fires when the clock is right",
+    )
 
     cluster.kill(*cluster.names("datanode"))
     wait_fired(before, urls, "ProcessDown", "DatanodeDown", "ReplicasMissing", "ContainersMissing")

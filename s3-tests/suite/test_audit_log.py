@@ -1,5 +1,4 @@
-"""The audit log survives a full disk and a rotation, and unsigned requests cannot fill it quickly.
-"""
+"""The audit log survives a full disk and a rotation, and unsigned requests cannot fill it quickly."""
 
 import json
 import os
@@ -14,7 +13,11 @@ def ask_unsigned(server, key, agent="suite"):
 
 
 def keys_in(audit):
-    return [json.loads(line)["key"] for line in audit.read_text().splitlines()] if audit.is_file() else []
+    return (
+        [json.loads(line)["key"] for line in audit.read_text().splitlines()]
+        if audit.is_file()
+        else []
+    )
 
 
 def problems(server):
@@ -28,7 +31,11 @@ def test_the_audit_log_continues_after_a_full_disk_and_a_rotation(new_server, tm
     server = new_server(config=f'[log]\naudit = "{audit}"\n')
     server.start().wait_ready()
     ask_unsigned(server, "lost")
-    wait_until(lambda: any("the audit log is incomplete" in why for why in problems(server)), 20, "`status` reports the loss")
+    wait_until(
+        lambda: any("the audit log is incomplete" in why for why in problems(server)),
+        20,
+        "`status` reports the loss",
+    )
     audit.unlink()
     ask_unsigned(server, "one")
     wait_until(lambda: "one" in keys_in(audit), 20, "the line after the outage")

@@ -15,7 +15,9 @@ from support import ISO_DATE, assert_error, refused
 def test_a_new_bucket_appears_in_lists_head_and_location(s3, bucket):
     assert bucket in [b["Name"] for b in s3.list_buckets()["Buckets"]]
     head = s3.head_bucket(Bucket=bucket)["ResponseMetadata"]
-    assert head["HTTPStatusCode"] == 200 and head["HTTPHeaders"]["x-amz-bucket-region"] == "us-east-1"
+    assert (
+        head["HTTPStatusCode"] == 200 and head["HTTPHeaders"]["x-amz-bucket-region"] == "us-east-1"
+    )
     # S3 returns an empty constraint for us-east-1.
     assert s3.get_bucket_location(Bucket=bucket)["LocationConstraint"] is None
 
@@ -56,12 +58,15 @@ def test_a_bucket_belongs_to_its_creator(s3, bobs, bucket):
     with refused("BucketAlreadyExists", 409):
         bobs.create_bucket(Bucket=bucket)
     assert bucket not in [b["Name"] for b in bobs.list_buckets()["Buckets"]]
-    for attempt in (lambda: bobs.list_objects_v2(Bucket=bucket), lambda: bobs.get_object(Bucket=bucket, Key="hers"),
-                    lambda: bobs.put_object(Bucket=bucket, Key="his", Body=b"y"),
-                    lambda: bobs.delete_object(Bucket=bucket, Key="hers"),
-                    lambda: bobs.create_multipart_upload(Bucket=bucket, Key="his"),
-                    lambda: bobs.delete_bucket(Bucket=bucket),
-                    lambda: bobs.copy_object(Bucket=bucket, Key="his", CopySource=f"{bucket}/hers")):
+    for attempt in (
+        lambda: bobs.list_objects_v2(Bucket=bucket),
+        lambda: bobs.get_object(Bucket=bucket, Key="hers"),
+        lambda: bobs.put_object(Bucket=bucket, Key="his", Body=b"y"),
+        lambda: bobs.delete_object(Bucket=bucket, Key="hers"),
+        lambda: bobs.create_multipart_upload(Bucket=bucket, Key="his"),
+        lambda: bobs.delete_bucket(Bucket=bucket),
+        lambda: bobs.copy_object(Bucket=bucket, Key="his", CopySource=f"{bucket}/hers"),
+    ):
         with refused("AccessDenied", 403):
             attempt()
     with refused("403", 403):
@@ -98,8 +103,27 @@ def test_a_recreated_bucket_inherits_nothing(s3, bucket):
         s3.upload_part(Bucket=bucket, Key="k", UploadId=upload, PartNumber=1, Body=b"x")
 
 
-@pytest.mark.parametrize("name", ["ab", "a" * 64, "Upper", "under_score", "-begins", "ends-", "two..dots", "dot.-dash", "dash-.dot",
-                                  "192.168.5.4", "xn--punycode", "sthree-x", "alias-s3alias", "olap--ol-s3", ".dot", "dot."])
+@pytest.mark.parametrize(
+    "name",
+    [
+        "ab",
+        "a" * 64,
+        "Upper",
+        "under_score",
+        "-begins",
+        "ends-",
+        "two..dots",
+        "dot.-dash",
+        "dash-.dot",
+        "192.168.5.4",
+        "xn--punycode",
+        "sthree-x",
+        "alias-s3alias",
+        "olap--ol-s3",
+        ".dot",
+        "dot.",
+    ],
+)
 def test_a_bucket_name_against_the_rules_is_refused(send, name):
     assert_error(send(Request("PUT", path_of(name))), 400, "InvalidBucketName")
 
@@ -112,14 +136,27 @@ def test_a_bucket_name_within_the_rules_is_accepted(s3, name):
 
 def test_a_bucket_can_only_be_created_in_the_server_s_region(send, s3):
     def body(region):
-        return (f'<CreateBucketConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><LocationConstraint>{region}'
-                "</LocationConstraint></CreateBucketConfiguration>").encode()
+        return (
+            f'<CreateBucketConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><LocationConstraint>{region}'
+            "</LocationConstraint></CreateBucketConfiguration>"
+        ).encode()
+
     name = new_name()
-    assert_error(send(Request("PUT", path_of(name), body=body("eu-central-7"))), 400, "IllegalLocationConstraintException")
-    assert_error(send(Request("PUT", path_of(name), body=body("moon"))), 400, "InvalidLocationConstraint")
+    assert_error(
+        send(Request("PUT", path_of(name), body=body("eu-central-7"))),
+        400,
+        "IllegalLocationConstraintException",
+    )
+    assert_error(
+        send(Request("PUT", path_of(name), body=body("moon"))), 400, "InvalidLocationConstraint"
+    )
     assert send(Request("PUT", path_of(name), body=body("us-east-1"))).status == 200
     assert s3.get_bucket_location(Bucket=name)["LocationConstraint"] == "us-east-1"
-    assert_error(send(Request("PUT", path_of(new_name()), body=b"<CreateBucketConfiguration><Loc")), 400, "MalformedXML")
+    assert_error(
+        send(Request("PUT", path_of(new_name()), body=b"<CreateBucketConfiguration><Loc")),
+        400,
+        "MalformedXML",
+    )
 
 
 def test_the_expected_owner_must_be_the_owner(s3, bucket):
@@ -133,10 +170,14 @@ def test_the_expected_owner_must_be_the_owner(s3, bucket):
 
 def test_unsigned_requests_are_denied(server, s3, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=b"x")
-    for request in (Request("GET", path_of(bucket)), Request("GET", path_of(bucket, "k")),
-                    Request("PUT", path_of(bucket, "new"), headers=[("content-length", "1")], body=b"x"),
-                    Request("DELETE", path_of(bucket, "k")), Request("DELETE", path_of(bucket)),
-                    Request("POST", path_of(bucket, "k"), "uploads", headers=[("content-length", "0")])):
+    for request in (
+        Request("GET", path_of(bucket)),
+        Request("GET", path_of(bucket, "k")),
+        Request("PUT", path_of(bucket, "new"), headers=[("content-length", "1")], body=b"x"),
+        Request("DELETE", path_of(bucket, "k")),
+        Request("DELETE", path_of(bucket)),
+        Request("POST", path_of(bucket, "k"), "uploads", headers=[("content-length", "0")]),
+    ):
         request.set("host", "127.0.0.1")
         assert_error(exchange(server.endpoint, request), 403, "AccessDenied")
     assert s3.head_object(Bucket=bucket, Key="k")["ContentLength"] == 1
@@ -180,10 +221,15 @@ def test_a_bucket_can_be_created_with_tags(s3):
 def test_a_refused_head_contains_the_region(server, signer, bucket):
     anonymous = Request("HEAD", path_of(bucket), headers=[("host", "h")])
     elsewhere = signer.but(region="eu-west-1")
-    for request, status in ((anonymous, 403), (elsewhere.sign(Request("HEAD", path_of(bucket)), server.endpoint), 400),
-                            (elsewhere.sign(Request("HEAD", path_of(bucket, "k")), server.endpoint), 400)):
+    for request, status in (
+        (anonymous, 403),
+        (elsewhere.sign(Request("HEAD", path_of(bucket)), server.endpoint), 400),
+        (elsewhere.sign(Request("HEAD", path_of(bucket, "k")), server.endpoint), 400),
+    ):
         response = exchange(server.endpoint, request)
-        assert (response.status, response.header("x-amz-bucket-region")) == (status, "us-east-1"), str(response)
+        assert (response.status, response.header("x-amz-bucket-region")) == (status, "us-east-1"), (
+            str(response)
+        )
 
 
 def test_the_configuration_can_allow_signatures_for_any_region(new_server, signer):

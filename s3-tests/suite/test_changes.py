@@ -19,7 +19,9 @@ def ask(server, path, query="", keys=ROOT_KEYS):
 
 def identity(item):
     """Returns the fields that identify an item. The record of its deletion contains them, too."""
-    names = {"volume": ("name",), "bucket": ("id",), "key": ("bucket", "parent", "name", "key")}[item["type"]]
+    names = {"volume": ("name",), "bucket": ("id",), "key": ("bucket", "parent", "name", "key")}[
+        item["type"]
+    ]
     return item["type"], *(item.get(name) for name in names)
 
 
@@ -57,7 +59,9 @@ def test_a_follower_ends_in_the_same_state_as_a_later_snapshot(server):
     client.create_bucket(Bucket=buckets[0])
     client.put_object(Bucket=buckets[0], Key="before", Body=b"x")
     index, copy = snapshot(server)
-    assert [item["key"] for item in copy.values() if item["type"] == "key" and item["key"] == "before"]
+    assert [
+        item["key"] for item in copy.values() if item["type"] == "key" and item["key"] == "before"
+    ]
     client.create_bucket(Bucket=buckets[1])
     client.put_bucket_versioning(Bucket=buckets[1], VersioningConfiguration={"Status": "Enabled"})
     choose = random.Random(7)
@@ -77,10 +81,16 @@ def test_a_follower_ends_in_the_same_state_as_a_later_snapshot(server):
     if later > last:
         follow(server, copy, last)
         later, expected = snapshot(server)
-    mine = {item["id"] for item in expected.values() if item["type"] == "bucket" and item["name"] in buckets}
+    mine = {
+        item["id"]
+        for item in expected.values()
+        if item["type"] == "bucket" and item["name"] in buckets
+    }
 
     def of_mine(items):
-        return {id: item for id, item in items.items() if (item.get("bucket") or item.get("id")) in mine}
+        return {
+            id: item for id, item in items.items() if (item.get("bucket") or item.get("id")) in mine
+        }
 
     assert len(mine) == 2 and of_mine(copy) == of_mine(expected)
 
@@ -103,14 +113,18 @@ def test_a_restart_makes_old_changes_unavailable(new_server):
     copy = {}
     follow(server, copy, oldest)
     assert [item["key"] for item in copy.values() if item["type"] == "key"] == ["k"]
-    assert ask(server, "/changes", "after=99999999").status == 410, "the index belongs to another cluster"
+    assert ask(server, "/changes", "after=99999999").status == 410, (
+        "the index belongs to another cluster"
+    )
 
 
 @pytest.mark.parametrize("path", ["/changes", "/snapshot", "/serviceList"])
 def test_only_administrators_can_follow(server, path):
     query = "after=0" if path == "/changes" else ""
     assert ask(server, path, query, keys=keys_of(ALICE)).status == 403
-    assert exchange(server.admin, Request("GET", path, query, headers=[("host", "h")])).status == 403
+    assert (
+        exchange(server.admin, Request("GET", path, query, headers=[("host", "h")])).status == 403
+    )
 
 
 def test_the_list_of_processes_names_all_roles_and_their_ports(server):
@@ -119,6 +133,8 @@ def test_the_list_of_processes_names_all_roles_and_their_ports(server):
     assert sorted(service["type"] for service in services) == ["datanode", "gateway", "om", "scm"]
     by_type = {service["type"]: service for service in services}
     ports = by_type["gateway"]["ports"]
-    assert server.endpoint.endswith(f":{ports['s3']}") and server.admin.endswith(f":{ports['admin']}")
+    assert server.endpoint.endswith(f":{ports['s3']}") and server.admin.endswith(
+        f":{ports['admin']}"
+    )
     assert by_type["om"]["role"] == "leader"
     assert len({service["version"] for service in services}) == 1

@@ -30,7 +30,9 @@ class TravelingClient:
     def send(self, method, path, query="", headers=(), body=b""):
         moment = now() + datetime.timedelta(seconds=self.faults.clock_offset)
         request = Request(method, path, query=query, headers=list(headers), body=body)
-        return exchange(self.server.endpoint, self.signer.sign(request, self.server.endpoint, moment=moment))
+        return exchange(
+            self.server.endpoint, self.signer.sign(request, self.server.endpoint, moment=moment)
+        )
 
     def status(self, *request, **more):
         return self.send(*request, **more).status
@@ -40,7 +42,10 @@ def lock_until(seconds):
     """Returns headers that lock a new version in COMPLIANCE mode for this many seconds of real
     time."""
     until = now() + datetime.timedelta(seconds=seconds)
-    return [("x-amz-object-lock-mode", "COMPLIANCE"), ("x-amz-object-lock-retain-until-date", f"{until:%Y-%m-%dT%H:%M:%SZ}")]
+    return [
+        ("x-amz-object-lock-mode", "COMPLIANCE"),
+        ("x-amz-object-lock-retain-until-date", f"{until:%Y-%m-%dT%H:%M:%SZ}"),
+    ]
 
 
 RULE = {"ID": "r", "Status": "Enabled", "Filter": {"Prefix": ""}, "Expiration": {"Days": 1}}
@@ -63,6 +68,7 @@ def test_a_server_works_with_a_wrong_clock_and_after_it_is_corrected(new_server,
         assert client.status("PUT", f"/bucket/{len(written)}", body=body) == 200
         written[len(written)] = body
         return all(client.send("GET", f"/bucket/{name}").body == body for name in written)
+
     assert serves()
     for hours, restarts in ((49, False), (-49, False), (25, True), (1, False), (49, True)):
         if restarts:
@@ -83,23 +89,36 @@ def test_a_clock_jump_ends_no_lock_and_expires_no_object(new_server, clock, monk
     server = new_server(env=clock.env, config='[om]\nlifecycle_every = "500ms"\n')
     server.start().wait_ready()
     client = TravelingClient(server, clock)
-    assert client.status("PUT", "/locked", headers=[("x-amz-bucket-object-lock-enabled", "true")]) == 200
+    assert (
+        client.status("PUT", "/locked", headers=[("x-amz-bucket-object-lock-enabled", "true")])
+        == 200
+    )
     checksum = ("content-md5", base64.b64encode(hashlib.md5(b"kept").digest()).decode())
-    version = client.send("PUT", "/locked/k", headers=[*lock_until(HOUR), checksum], body=b"kept").header("x-amz-version-id")
+    version = client.send(
+        "PUT", "/locked/k", headers=[*lock_until(HOUR), checksum], body=b"kept"
+    ).header("x-amz-version-id")
     assert client.status("PUT", "/expiring") == 200
     assert client.status("PUT", "/expiring/k", body=b"young") == 200
     boto(server.endpoint, keys_of(ALICE)).put_bucket_lifecycle_configuration(
-        Bucket="expiring", LifecycleConfiguration={"Rules": [RULE]})
+        Bucket="expiring", LifecycleConfiguration={"Rules": [RULE]}
+    )
     # `trioxide admin` must see the same time as the server.
     for name, value in clock.env.items():
         monkeypatch.setenv(name, value)
 
     def problems():
-        return [problem for problem in json.loads(server.admin_command("status").stdout)["problems"] if "clock" in problem]
+        return [
+            problem
+            for problem in json.loads(server.admin_command("status").stdout)["problems"]
+            if "clock" in problem
+        ]
 
     def all_is_there():
         deletion = ("DELETE", "/locked/k")
-        return client.status(*deletion, query=f"versionId={version}") == 403 and client.status("GET", "/expiring/k") == 200
+        return (
+            client.status(*deletion, query=f"versionId={version}") == 403
+            and client.status("GET", "/expiring/k") == 200
+        )
 
     assert problems() == []
     clock.clock_offset = 49 * HOUR
@@ -142,19 +161,33 @@ def test_a_cluster_works_with_a_wrong_clock(tmp_path):
             key = f"k{len(written)}"
             s3.put_object(Bucket="bucket", Key=key, Body=body)
             written.append(key)
-            assert all(s3.get_object(Bucket="bucket", Key=key)["Body"].read() == body for key in written)
+            assert all(
+                s3.get_object(Bucket="bucket", Key=key)["Body"].read() == body for key in written
+            )
             with pytest.raises(s3.exceptions.ClientError, match="AccessDenied"):
                 s3.delete_object(Bucket="bucket", Key="locked", VersionId=version)
 
         def clock_problems():
-            return [problem for problem in cluster.admin("status")["problems"] if "clock" in problem]
+            return [
+                problem for problem in cluster.admin("status")["problems"] if "clock" in problem
+            ]
 
         # Wait until each process has read the clocks of two others.
         time.sleep(3)
         serves()
         assert clock_problems() == []
-        for role, seconds in (("om", 400), ("om", -HOUR), ("scm", 49 * HOUR), ("datanode", -HOUR), ("gateway", 49 * HOUR)):
-            name = cluster.names(role)[0] if role in ("datanode", "gateway") else cluster.wait_leader(role)
+        for role, seconds in (
+            ("om", 400),
+            ("om", -HOUR),
+            ("scm", 49 * HOUR),
+            ("datanode", -HOUR),
+            ("gateway", 49 * HOUR),
+        ):
+            name = (
+                cluster.names(role)[0]
+                if role in ("datanode", "gateway")
+                else cluster.wait_leader(role)
+            )
             clocks[name].clock_offset = seconds
             serves()
             wait_until(clock_problems, 10, f"the clock of {name} is reported")
@@ -190,6 +223,7 @@ def test_a_cluster_works_with_a_wrong_clock(tmp_path):
                     return True
                 except s3.exceptions.ClientError:
                     return False
+
             wait_until(answers, 30, "the cluster accepts writes again")
             assert time.monotonic() - right < 5
             serves()

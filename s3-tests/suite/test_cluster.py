@@ -1,5 +1,4 @@
-"""A cluster forms without manual steps, rejects non-members, and survives the loss of any process.
-"""
+"""A cluster forms without manual steps, rejects non-members, and survives the loss of any process."""
 
 import json
 import os
@@ -35,7 +34,9 @@ CLASSES = '[om]\nlifecycle_day = "2s"\nmove_small_objects = true\n\n[storage_cla
 
 # An account with its own volume for its buckets.
 RED = ("AKIDREDCLUSTER000001", "red/secret+0123456789abcdef0123456789")
-TENANT = f'\n[[user]]\nid = "red-id"\nvolume = "red"\naccess_key = "{RED[0]}"\nsecret_key = "{RED[1]}"\n'
+TENANT = (
+    f'\n[[user]]\nid = "red-id"\nvolume = "red"\naccess_key = "{RED[0]}"\nsecret_key = "{RED[1]}"\n'
+)
 
 
 @pytest.fixture(scope="module")
@@ -57,11 +58,17 @@ def test_objects_move_between_storage_classes_without_loss(cluster):
     for key, body in bodies.items():
         one.put_object(Bucket="shelf", Key=key, Body=body, ServerSideEncryption="AES256")
     one.put_object(Bucket="shelf", Key="at once", Body=b"x" * 70_000, StorageClass="ONEZONE_IA")
-    rule = {"ID": "r", "Status": "Enabled", "Filter": {"Prefix": ""}, "Transitions": [{"Days": 1, "StorageClass": "ONEZONE_IA"}]}
+    rule = {
+        "ID": "r",
+        "Status": "Enabled",
+        "Filter": {"Prefix": ""},
+        "Transitions": [{"Days": 1, "StorageClass": "ONEZONE_IA"}],
+    }
     one.put_bucket_lifecycle_configuration(Bucket="shelf", LifecycleConfiguration={"Rules": [rule]})
 
     def classes():
         return {entry["StorageClass"] for entry in two.list_objects_v2(Bucket="shelf")["Contents"]}
+
     wait_until(lambda: classes() == {"ONEZONE_IA"}, 120, "all objects have moved")
     for key, body in bodies.items():
         assert two.get_object(Bucket="shelf", Key=key)["Body"].read() == body
@@ -80,11 +87,22 @@ def test_objects_finish_moving_after_processes_are_killed(cluster):
     bodies = {f"{n:02}": os.urandom(2 << 20) for n in range(30)}
     for key, body in bodies.items():
         one.put_object(Bucket="movers", Key=key, Body=body)
-    rule = {"ID": "r", "Status": "Enabled", "Filter": {"Prefix": ""}, "Transitions": [{"Days": 1, "StorageClass": "ONEZONE_IA"}]}
-    one.put_bucket_lifecycle_configuration(Bucket="movers", LifecycleConfiguration={"Rules": [rule]})
+    rule = {
+        "ID": "r",
+        "Status": "Enabled",
+        "Filter": {"Prefix": ""},
+        "Transitions": [{"Days": 1, "StorageClass": "ONEZONE_IA"}],
+    }
+    one.put_bucket_lifecycle_configuration(
+        Bucket="movers", LifecycleConfiguration={"Rules": [rule]}
+    )
 
     def moved():
-        return sum(entry["StorageClass"] == "ONEZONE_IA" for entry in one.list_objects_v2(Bucket="movers")["Contents"])
+        return sum(
+            entry["StorageClass"] == "ONEZONE_IA"
+            for entry in one.list_objects_v2(Bucket="movers")["Contents"]
+        )
+
     wait_until(lambda: moved() > 0, 60, "the first object has moved")
     cluster.process(gateway).kill()
     cluster.process(leader).kill()
@@ -111,12 +129,22 @@ def test_writes_are_visible_at_the_other_gateway_immediately(cluster):
 def test_roles_and_datanodes_are_listed_completely(cluster):
     for role in ("om", "scm"):
         roles = cluster.admin(role, "roles")
-        assert sorted(cluster.named(member["endpoint"]) for member in roles["members"]) == sorted(cluster.names(role))
-        assert sorted(member["role"] for member in roles["members"]) == ["follower", "follower", "leader"]
+        assert sorted(cluster.named(member["endpoint"]) for member in roles["members"]) == sorted(
+            cluster.names(role)
+        )
+        assert sorted(member["role"] for member in roles["members"]) == [
+            "follower",
+            "follower",
+            "leader",
+        ]
     datanodes = cluster.admin("datanode", "list")
-    assert sorted((node["name"], node["state"]) for node in datanodes) == [(name, "healthy") for name in cluster.names("datanode")]
+    assert sorted((node["name"], node["state"]) for node in datanodes) == [
+        (name, "healthy") for name in cluster.names("datanode")
+    ]
     # The cluster may still be repairing the damage that earlier tests caused.
-    wait_until(lambda: cluster.admin("status")["problems"] == [], 60, "`status` reports no problems")
+    wait_until(
+        lambda: cluster.admin("status")["problems"] == [], 60, "`status` reports no problems"
+    )
 
 
 def test_a_healthy_start_logs_no_warnings_about_enrollment(cluster):
@@ -124,7 +152,11 @@ def test_a_healthy_start_logs_no_warnings_about_enrollment(cluster):
 
     Warnings about this would hide real problems.
     """
-    lines = [line for log in (cluster.folder / "logs").iterdir() for line in log.read_text(errors="replace").splitlines()]
+    lines = [
+        line
+        for log in (cluster.folder / "logs").iterdir()
+        for line in log.read_text(errors="replace").splitlines()
+    ]
     assert len(lines) > 50 and not [line for line in lines if "WARN" in line and "enrol" in line]
 
 
@@ -137,7 +169,9 @@ def test_leadership_can_be_transferred(cluster):
 
 def test_tenants_see_their_own_buckets_at_every_gateway_and_under_every_leader(cluster):
     urls = cluster.s3_urls()
-    everybodys, reds = ([boto(url, keys, retries=8) for url in urls] for keys in (cluster.keys, RED))
+    everybodys, reds = (
+        [boto(url, keys, retries=8) for url in urls] for keys in (cluster.keys, RED)
+    )
     for clients, body in ((everybodys, b"of s3v"), (reds, b"of red")):
         clients[0].create_bucket(Bucket="twice-named")
         clients[1].put_object(Bucket="twice-named", Key="k", Body=body)
@@ -156,14 +190,20 @@ def test_encrypted_objects_are_readable_at_every_gateway_and_under_every_leader(
     cluster.admin("kms", "create", "cluster/key")
     one.create_bucket(Bucket="sealed")
     body = os.urandom(300_000)
-    modes = {"store": {"ServerSideEncryption": "AES256"}, "kms": {"ServerSideEncryption": "aws:kms", "SSEKMSKeyId": "cluster/key"}}
+    modes = {
+        "store": {"ServerSideEncryption": "AES256"},
+        "kms": {"ServerSideEncryption": "aws:kms", "SSEKMSKeyId": "cluster/key"},
+    }
     for key, asked in modes.items():
         one.put_object(Bucket="sealed", Key=key, Body=body, **asked)
     before = cluster.wait_leader("om")
     for _ in range(2):
         for key in modes:
             assert two.get_object(Bucket="sealed", Key=key)["Body"].read() == body
-            assert one.get_object(Bucket="sealed", Key=key, Range="bytes=65530-65540")["Body"].read() == body[65530:65541]
+            assert (
+                one.get_object(Bucket="sealed", Key=key, Range="bytes=65530-65540")["Body"].read()
+                == body[65530:65541]
+            )
         if cluster.wait_leader("om") == before:
             cluster.admin("om", "transfer")
             cluster.wait_leader("om", other_than=before)
@@ -181,7 +221,11 @@ def test_internal_ports_require_a_certificate(cluster):
                 try:
                     # The response is only a TLS alert (21) or nothing.
                     answer = plain.recv(1000)
-                    assert answer == b"" or answer[0] == 21 and len(answer) <= 7, (name, what, answer)
+                    assert answer == b"" or answer[0] == 21 and len(answer) <= 7, (
+                        name,
+                        what,
+                        answer,
+                    )
                 except ConnectionResetError:
                     pass
             stranger = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -196,6 +240,7 @@ def test_internal_ports_require_a_certificate(cluster):
 
 
 # --- revocations take effect at every gateway ---
+
 
 class Identities:
     """A user and a role that the user can assume, created through one gateway and used through the
@@ -214,19 +259,34 @@ class Identities:
         user = self.iam.create_user(UserName=self.name)["User"]
         pair = self.iam.create_access_key(UserName=self.name)["AccessKey"]
         self.pair = pair["AccessKeyId"], pair["SecretAccessKey"]
-        self.iam.put_user_policy(UserName=self.name, PolicyName="all", PolicyDocument=document("Allow", "s3:*"))
+        self.iam.put_user_policy(
+            UserName=self.name, PolicyName="all", PolicyDocument=document("Allow", "s3:*")
+        )
         trust = document("Allow", "sts:AssumeRole", Principal={"AWS": user["Arn"]})
-        arn = self.iam.create_role(RoleName=self.role, AssumeRolePolicyDocument=trust)["Role"]["Arn"]
-        self.iam.put_role_policy(RoleName=self.role, PolicyName="all", PolicyDocument=document("Allow", "s3:*"))
-        session = boto(self.one, self.pair, service="sts").assume_role(RoleArn=arn, RoleSessionName="work")["Credentials"]
+        arn = self.iam.create_role(RoleName=self.role, AssumeRolePolicyDocument=trust)["Role"][
+            "Arn"
+        ]
+        self.iam.put_role_policy(
+            RoleName=self.role, PolicyName="all", PolicyDocument=document("Allow", "s3:*")
+        )
+        session = boto(self.one, self.pair, service="sts").assume_role(
+            RoleArn=arn, RoleSessionName="work"
+        )["Credentials"]
         boto(self.one, self.keys).create_bucket(Bucket=self.bucket)
         words = {"retries": patience, "signature_version": "s3v4"}
         self.users = boto(self.two, self.pair, **words)
-        self.sessions = boto(self.two, (session["AccessKeyId"], session["SecretAccessKey"]), token=session["SessionToken"], **words)
+        self.sessions = boto(
+            self.two,
+            (session["AccessKeyId"], session["SecretAccessKey"]),
+            token=session["SessionToken"],
+            **words,
+        )
 
         made = cluster.admin("token", "get")["Credentials"]
         self.token = made["AccessKeyId"]
-        self.tokens = boto(self.two, (self.token, made["SecretAccessKey"]), token=made["SessionToken"], **words)
+        self.tokens = boto(
+            self.two, (self.token, made["SecretAccessKey"]), token=made["SessionToken"], **words
+        )
 
     def use(self):
         """Uses all credentials, so that the other gateway caches what it can."""
@@ -236,17 +296,29 @@ class Identities:
 
     def all_fail(self, client, code):
         """Checks that reads, writes and a presigned URL all fail at the first attempt."""
-        for call in (lambda: client.get_object(Bucket=self.bucket, Key="k"), lambda: client.put_object(Bucket=self.bucket, Key="k", Body=b"y"),
-                     lambda: client.list_objects_v2(Bucket=self.bucket), lambda: client.list_buckets(),
-                     lambda: client.delete_object(Bucket=self.bucket, Key="k")):
+        for call in (
+            lambda: client.get_object(Bucket=self.bucket, Key="k"),
+            lambda: client.put_object(Bucket=self.bucket, Key="k", Body=b"y"),
+            lambda: client.list_objects_v2(Bucket=self.bucket),
+            lambda: client.list_buckets(),
+            lambda: client.delete_object(Bucket=self.bucket, Key="k"),
+        ):
             with refused(code, 403):
                 call()
-        status, body = http_get(client.generate_presigned_url("get_object", {"Bucket": self.bucket, "Key": "k"}), timeout=30)
+        status, body = http_get(
+            client.generate_presigned_url("get_object", {"Bucket": self.bucket, "Key": "k"}),
+            timeout=30,
+        )
         assert status == 403, body
 
 
 def document(effect, action, **more):
-    statement = {"Effect": effect, "Action": action, **({} if "Principal" in more else {"Resource": "*"}), **more}
+    statement = {
+        "Effect": effect,
+        "Action": action,
+        **({} if "Principal" in more else {"Resource": "*"}),
+        **more,
+    }
     return json.dumps({"Version": "2012-10-17", "Statement": [statement]})
 
 
@@ -263,42 +335,62 @@ def as_soon_as_it_answers(call):
         try:
             call()
         except ClientError as error:
-            code, status = error.response["Error"]["Code"], error.response["ResponseMetadata"]["HTTPStatusCode"]
+            code, status = (
+                error.response["Error"]["Code"],
+                error.response["ResponseMetadata"]["HTTPStatusCode"],
+            )
             if status < 500 and not (code == "NoSuchEntity" and tried > 1):
                 raise
             return code == "NoSuchEntity"
         except BotoCoreError:
             return False
         return True
+
     wait_until(done, 60, "a leader carries out the change")
 
 
 def disable_key(identities, between=lambda: None):
-    as_soon_as_it_answers(lambda: identities.iam.update_access_key(UserName=identities.name, AccessKeyId=identities.pair[0], Status="Inactive"))
+    as_soon_as_it_answers(
+        lambda: identities.iam.update_access_key(
+            UserName=identities.name, AccessKeyId=identities.pair[0], Status="Inactive"
+        )
+    )
     between()
     identities.all_fail(identities.users, "InvalidAccessKeyId")
 
 
 def delete_key(identities, between=lambda: None):
-    as_soon_as_it_answers(lambda: identities.iam.delete_access_key(UserName=identities.name, AccessKeyId=identities.pair[0]))
+    as_soon_as_it_answers(
+        lambda: identities.iam.delete_access_key(
+            UserName=identities.name, AccessKeyId=identities.pair[0]
+        )
+    )
     between()
     identities.all_fail(identities.users, "InvalidAccessKeyId")
 
 
 def change_policy(identities, between=lambda: None):
-    as_soon_as_it_answers(lambda: identities.iam.put_user_policy(UserName=identities.name, PolicyName="all", PolicyDocument=document("Deny", "s3:*")))
+    as_soon_as_it_answers(
+        lambda: identities.iam.put_user_policy(
+            UserName=identities.name, PolicyName="all", PolicyDocument=document("Deny", "s3:*")
+        )
+    )
     between()
     identities.all_fail(identities.users, "AccessDenied")
 
 
 def take_policy_from_role(identities, between=lambda: None):
-    as_soon_as_it_answers(lambda: identities.iam.delete_role_policy(RoleName=identities.role, PolicyName="all"))
+    as_soon_as_it_answers(
+        lambda: identities.iam.delete_role_policy(RoleName=identities.role, PolicyName="all")
+    )
     between()
     identities.all_fail(identities.sessions, "AccessDenied")
 
 
 def end_role(identities, between=lambda: None):
-    as_soon_as_it_answers(lambda: identities.iam.delete_role_policy(RoleName=identities.role, PolicyName="all"))
+    as_soon_as_it_answers(
+        lambda: identities.iam.delete_role_policy(RoleName=identities.role, PolicyName="all")
+    )
     as_soon_as_it_answers(lambda: identities.iam.delete_role(RoleName=identities.role))
     between()
     identities.all_fail(identities.sessions, "InvalidAccessKeyId")
@@ -311,12 +403,17 @@ def cancel_token(identities, between=lambda: None):
         except subprocess.CalledProcessError as error:
             return "NoSuchEntity" in error.stderr
         return True
+
     wait_until(is_cancelled, 60, "a leader cancels the token")
     between()
     identities.all_fail(identities.tokens, "InvalidAccessKeyId")
 
 
-@pytest.mark.parametrize("revoke", [disable_key, delete_key, change_policy, take_policy_from_role, end_role, cancel_token], ids=lambda revoke: revoke.__name__)
+@pytest.mark.parametrize(
+    "revoke",
+    [disable_key, delete_key, change_policy, take_policy_from_role, end_role, cancel_token],
+    ids=lambda revoke: revoke.__name__,
+)
 def test_revoked_access_fails_at_the_other_gateway_immediately(cluster, revoke):
     identities = Identities(cluster)
     identities.use()
@@ -327,10 +424,14 @@ def test_disabling_and_enabling_a_key_applies_to_the_next_request(cluster):
     identities = Identities(cluster)
     identities.use()
     for _ in range(20):
-        identities.iam.update_access_key(UserName=identities.name, AccessKeyId=identities.pair[0], Status="Inactive")
+        identities.iam.update_access_key(
+            UserName=identities.name, AccessKeyId=identities.pair[0], Status="Inactive"
+        )
         with refused("InvalidAccessKeyId", 403):
             identities.users.get_object(Bucket=identities.bucket, Key="k")
-        identities.iam.update_access_key(UserName=identities.name, AccessKeyId=identities.pair[0], Status="Active")
+        identities.iam.update_access_key(
+            UserName=identities.name, AccessKeyId=identities.pair[0], Status="Active"
+        )
         identities.users.get_object(Bucket=identities.bucket, Key="k")
 
 
@@ -339,7 +440,9 @@ def test_a_bucket_policy_applies_to_the_next_request_at_every_gateway(cluster):
     owner = boto(identities.one, identities.keys, retries=8)
     identities.use()
     for _ in range(10):
-        denial = document("Deny", "s3:GetObject", Principal="*", Resource=f"arn:aws:s3:::{identities.bucket}/*")
+        denial = document(
+            "Deny", "s3:GetObject", Principal="*", Resource=f"arn:aws:s3:::{identities.bucket}/*"
+        )
         owner.put_bucket_policy(Bucket=identities.bucket, Policy=denial)
         with refused("AccessDenied", 403):
             identities.users.get_object(Bucket=identities.bucket, Key="k")
@@ -355,18 +458,30 @@ def test_an_account_s_block_applies_to_the_next_request_at_every_gateway(cluster
     owner.put_object(Bucket=bucket, Key="k", Body=b"x", ACL="public-read")
 
     def block(method, body=b""):
-        request = Request(method, "/v20180820/configuration/publicAccessBlock", headers=[("x-amz-account-id", account)], body=body)
+        request = Request(
+            method,
+            "/v20180820/configuration/publicAccessBlock",
+            headers=[("x-amz-account-id", account)],
+            body=body,
+        )
         answer = exchange(one, Signer(*cluster.keys).sign(request, one))
         assert answer.status in (200, 204), str(answer)
 
     for _ in range(10):
         assert http_get(f"{two}/{bucket}/k")[0] == 200
-        block("PUT", b"<PublicAccessBlockConfiguration><IgnorePublicAcls>true</IgnorePublicAcls></PublicAccessBlockConfiguration>")
+        block(
+            "PUT",
+            b"<PublicAccessBlockConfiguration><IgnorePublicAcls>true</IgnorePublicAcls></PublicAccessBlockConfiguration>",
+        )
         assert http_get(f"{two}/{bucket}/k")[0] == 403
         block("DELETE")
 
 
-@pytest.mark.parametrize("revoke", [disable_key, change_policy, end_role, cancel_token], ids=lambda revoke: revoke.__name__)
+@pytest.mark.parametrize(
+    "revoke",
+    [disable_key, change_policy, end_role, cancel_token],
+    ids=lambda revoke: revoke.__name__,
+)
 def test_revoked_access_fails_after_the_leader_was_killed(cluster, revoke):
     """The next leader revokes the access.
 
@@ -409,17 +524,30 @@ def test_missing_names_in_the_leader_s_configuration_are_reported_at_every_gatew
     def is_told(*lacking):
         """Returns whether every gateway reports exactly these names as missing from the cluster."""
         for gateway in cluster.names("gateway"):
-            told = [problem for problem in cluster.admin("status", gateway=gateway)["problems"] if "configuration" in problem]
-            if len(told) != len(lacking) or not all(any(word in problem for problem in told) for word in lacking):
+            told = [
+                problem
+                for problem in cluster.admin("status", gateway=gateway)["problems"]
+                if "configuration" in problem
+            ]
+            if len(told) != len(lacking) or not all(
+                any(word in problem for problem in told) for word in lacking
+            ):
                 return False
         return True
+
     try:
         cluster.start().wait_ready(timeout=180)
         before = cluster.wait_leader("om")
-        wait_until(lambda: is_told("latecomers", "late-account"), 30, "the gateways report both names")
+        wait_until(
+            lambda: is_told("latecomers", "late-account"), 30, "the gateways report both names"
+        )
         cluster.admin("om", "transfer")
         cluster.wait_leader("om", other_than=before)
-        wait_until(lambda: is_told("latecomers", "late-account"), 30, "the gateways report the names in the next leader's configuration")
+        wait_until(
+            lambda: is_told("latecomers", "late-account"),
+            30,
+            "the gateways report the names in the next leader's configuration",
+        )
         cluster.admin("group", "create", "latecomers")
         wait_until(lambda: is_told("late-account"), 60, "the new group is no longer reported")
         cluster.admin("account", "create", "late-account")
@@ -439,7 +567,11 @@ def test_a_member_without_a_leader_is_not_ready(tmp_path, role):
         alone, *others = cluster.names(role)
         for name in others:
             cluster.process(name).kill()
-        wait_until(lambda: not cluster.process(alone).ready(), 30, "the member without a majority is not ready")
+        wait_until(
+            lambda: not cluster.process(alone).ready(),
+            30,
+            "the member without a majority is not ready",
+        )
         cluster.start(*others).wait_ready(alone, timeout=60)
     finally:
         for name in cluster.names():
@@ -451,7 +583,11 @@ def test_members_that_lost_their_disks_vote_again(tmp_path):
     cluster.create(om=3, scm=3, datanode=0, gateway=1, free_ports=True)
 
     def voters(role):
-        return {member["id"] for member in cluster.admin(role, "roles")["members"] if member["role"] != "learner"}
+        return {
+            member["id"]
+            for member in cluster.admin(role, "roles")["members"]
+            if member["role"] != "learner"
+        }
 
     def all_vote():
         try:
@@ -459,6 +595,7 @@ def test_members_that_lost_their_disks_vote_again(tmp_path):
         except subprocess.CalledProcessError:
             return False  # The wiped member was the leader, and the others are electing a new one.
         return not any("vote" in problem or "is not responding:" in problem for problem in problems)
+
     try:
         cluster.start().wait_ready(timeout=120)
         before = {role: voters(role) for role in ("om", "scm")}
@@ -466,7 +603,9 @@ def test_members_that_lost_their_disks_vote_again(tmp_path):
         cluster.start("om1", "scm1").wait_ready("om1", "scm1", timeout=60)
         wait_until(all_vote, 60, "all members vote")
         for role, old in before.items():
-            assert len(old) == len(voters(role)) == 3 and len(old & voters(role)) == 2, "a member with a new log has a new id"
+            assert len(old) == len(voters(role)) == 3 and len(old & voters(role)) == 2, (
+                "a member with a new log has a new id"
+            )
     finally:
         for name in cluster.names():
             cluster.process(name).kill()
@@ -499,14 +638,16 @@ def test_a_process_with_a_wrong_token_cannot_join(cluster, tmp_path):
     config = (cluster.folder / "conf" / "dn1.toml").read_text()
     own = stranger.folder / "conf" / "dn1.toml"
     text = config.replace(str(cluster.data("dn1")), str(tmp_path / "data")).replace(
-        str(cluster.folder / "join-token"), str(stranger.folder / "join-token"))
+        str(cluster.folder / "join-token"), str(stranger.folder / "join-token")
+    )
     for what in ("rpc", "data", "admin"):
-        text = text.replace(f":{cluster.port('dn1', what)}\"", f":{stranger.port('dn1', what)}\"")
+        text = text.replace(f':{cluster.port("dn1", what)}"', f':{stranger.port("dn1", what)}"')
     own.write_text(text.replace('node = "dn1"', 'node = "intruder"'))
     process = stranger.process("dn1")
     process.start()
     try:
         from processes import NotReady
+
         with pytest.raises(NotReady):
             process.wait_ready(8)
         assert len(cluster.admin("datanode", "list")) == 3
@@ -536,7 +677,9 @@ def test_a_power_cut_of_the_whole_cluster_loses_no_acknowledged_write(tmp_path):
     with virtual_disk.VirtualDisk(tmp_path / "disk", tmp_path / "data") as disk:
         try:
             cluster.start().wait_ready(timeout=180).wait_writable()
-            power_cut.run(cluster, int(os.environ.get("SUITE_KILLS", "3")), resume_limit=60.0, disk=disk)
+            power_cut.run(
+                cluster, int(os.environ.get("SUITE_KILLS", "3")), resume_limit=60.0, disk=disk
+            )
         finally:
             cluster.kill(*cluster.names())
 

@@ -8,7 +8,13 @@ from harness.wire import Request, exchange, path_of
 from support import refused
 
 RULES = [
-    {"AllowedOrigins": ["http://*.example.com"], "AllowedMethods": ["PUT"], "AllowedHeaders": ["x-amz-*"], "ExposeHeaders": ["ETag"], "MaxAgeSeconds": 60},
+    {
+        "AllowedOrigins": ["http://*.example.com"],
+        "AllowedMethods": ["PUT"],
+        "AllowedHeaders": ["x-amz-*"],
+        "ExposeHeaders": ["ETag"],
+        "MaxAgeSeconds": 60,
+    },
     {"AllowedOrigins": ["*"], "AllowedMethods": ["GET"]},
 ]
 
@@ -20,14 +26,27 @@ def page(server, s3, bucket):
 
     def page(method, origin=None, asks=None, sends=None, key=None):
         host = [("host", server.endpoint.removeprefix("http://"))]
-        headers = host + [(name, value) for name, value in (("origin", origin), ("access-control-request-method", asks),
-                                                     ("access-control-request-headers", sends)) if value]
-        return exchange(server.endpoint, Request(method, path_of(bucket, key) if key else path_of(bucket), headers=headers))
+        headers = host + [
+            (name, value)
+            for name, value in (
+                ("origin", origin),
+                ("access-control-request-method", asks),
+                ("access-control-request-headers", sends),
+            )
+            if value
+        ]
+        return exchange(
+            server.endpoint,
+            Request(method, path_of(bucket, key) if key else path_of(bucket), headers=headers),
+        )
+
     return page
 
 
 def allowed(response):
-    return response.header("access-control-allow-origin"), response.header("access-control-allow-methods")
+    return response.header("access-control-allow-origin"), response.header(
+        "access-control-allow-methods"
+    )
 
 
 def test_a_preflight_is_answered_by_the_first_rule_that_fits(page):
@@ -39,9 +58,17 @@ def test_a_preflight_is_answered_by_the_first_rule_that_fits(page):
     assert "Origin" in granted.header("vary")
     anybody = page("OPTIONS", "http://other", "GET")
     assert anybody.status == 200 and allowed(anybody) == ("*", "GET")
-    for origin, asks, sends in (("http://other", "PUT", None), ("http://a.example.com", "DELETE", None), ("http://a.example.com", "PUT", "x-other")):
+    for origin, asks, sends in (
+        ("http://other", "PUT", None),
+        ("http://a.example.com", "DELETE", None),
+        ("http://a.example.com", "PUT", "x-other"),
+    ):
         response = page("OPTIONS", origin, asks, sends)
-        assert (response.status, response.code, allowed(response)) == (403, "AccessForbidden", (None, None))
+        assert (response.status, response.code, allowed(response)) == (
+            403,
+            "AccessForbidden",
+            (None, None),
+        )
 
 
 def test_a_preflight_needs_an_origin_a_method_and_rules(page, server, s3, bucket):
@@ -73,8 +100,11 @@ def test_the_configured_origins_apply_only_to_buckets_without_rules(new_server):
     s3.create_bucket(Bucket="photos")
 
     def send(method, origin):
-        headers = [("host", "127.0.0.1"), ("origin", origin),
-                   ("access-control-request-method", "PUT")]
+        headers = [
+            ("host", "127.0.0.1"),
+            ("origin", origin),
+            ("access-control-request-method", "PUT"),
+        ]
         response = exchange(server.endpoint, Request(method, "/photos/cat", headers=headers))
         return response.status, response.header("access-control-allow-origin")
 

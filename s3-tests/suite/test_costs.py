@@ -36,7 +36,12 @@ def costs_at_most(server, seconds):
 
 def send(server, request):
     host = ("host", server.endpoint.removeprefix("http://"))
-    return exchange(server.endpoint, Request(request.method, request.path, request.query, [host, *request.headers], request.body))
+    return exchange(
+        server.endpoint,
+        Request(
+            request.method, request.path, request.query, [host, *request.headers], request.body
+        ),
+    )
 
 
 def statement(action, resource, patterns, **more):
@@ -46,7 +51,12 @@ def statement(action, resource, patterns, **more):
     it finds the match.
     """
     condition = {"StringLike": {"aws:UserAgent": [VARIABLES] * patterns + ["honest"]}}
-    document = {"Effect": "Allow", "Action": action, "Resource": resource, "Condition": condition} | more
+    document = {
+        "Effect": "Allow",
+        "Action": action,
+        "Resource": resource,
+        "Condition": condition,
+    } | more
     return json.dumps({"Version": "2012-10-17", "Statement": [document]}, separators=(",", ":"))
 
 
@@ -64,7 +74,9 @@ def test_a_bucket_policy_with_variables_is_not_expanded_for_each_key(server, s3,
         response = send(server, delete_objects(bucket, range(1000), LONG_HEADERS))
     assert response.status == 200 and response.body.count(b"AccessDenied") == 1000, response
     # With headers of normal length, the same policy allows the same deletions.
-    response = send(server, delete_objects(bucket, range(1000), [("user-agent", "honest"), ("referer", "r")]))
+    response = send(
+        server, delete_objects(bucket, range(1000), [("user-agent", "honest"), ("referer", "r")])
+    )
     assert response.status == 200 and response.body.count(b"<Deleted>") == 1000, response
 
 
@@ -76,7 +88,9 @@ def test_the_cost_of_a_user_s_policies_is_bounded(server, iam, s3, bucket, user)
         iam.create_group(GroupName=group)
         iam.add_user_to_group(GroupName=group, UserName=name)
         for number in range(10):
-            made = iam.create_policy(PolicyName=f"{group}-{number}", PolicyDocument=statement("s3:GetObject", "*", 140))
+            made = iam.create_policy(
+                PolicyName=f"{group}-{number}", PolicyDocument=statement("s3:GetObject", "*", 140)
+            )
             iam.attach_group_policy(GroupName=group, PolicyArn=made["Policy"]["Arn"])
     client = boto(server.endpoint, keys, user_agent="a" * 14_000)
     with costs_at_most(server, 1):
@@ -86,17 +100,28 @@ def test_the_cost_of_a_user_s_policies_is_bounded(server, iam, s3, bucket, user)
         except client.exceptions.ClientError as refused:
             answer = refused.response
     assert answer["Error"]["Code"] == "AccessDenied"
-    why = json.loads(server.admin_command("explain", answer["ResponseMetadata"]["RequestId"]).stdout)["why"]
+    why = json.loads(
+        server.admin_command("explain", answer["ResponseMetadata"]["RequestId"]).stdout
+    )["why"]
     assert "take too long to evaluate" in why
 
 
 def test_the_cost_of_a_preflight_is_bounded(server, s3, bucket):
-    rule = {"AllowedOrigins": ["*"], "AllowedMethods": ["GET"], "AllowedHeaders": [f"q{n}" for n in range(1800)] + ["z*"]}
+    rule = {
+        "AllowedOrigins": ["*"],
+        "AllowedMethods": ["GET"],
+        "AllowedHeaders": [f"q{n}" for n in range(1800)] + ["z*"],
+    }
     s3.put_bucket_cors(Bucket=bucket, CORSConfiguration={"CORSRules": [rule]})
 
     def preflight(names):
-        asked = [("origin", "http://x"), ("access-control-request-method", "GET"), ("access-control-request-headers", ",".join(names))]
+        asked = [
+            ("origin", "http://x"),
+            ("access-control-request-method", "GET"),
+            ("access-control-request-headers", ",".join(names)),
+        ]
         return send(server, Request("OPTIONS", path_of(bucket, "k"), headers=asked))
+
     with costs_at_most(server, 1):
         for _ in range(5):
             assert preflight(["z"] * 7000).status == 200

@@ -77,7 +77,13 @@ def test_a_damaged_byte_affects_only_its_object(new_server):
     server.stop()
     server.start().wait_ready()
     assert readable(s3, 12) == others
-    wait_until(lambda: any("damaged or missing on every replica" in problem for problem in problems(server)), 20, "`status` reports the damage")
+    wait_until(
+        lambda: any(
+            "damaged or missing on every replica" in problem for problem in problems(server)
+        ),
+        20,
+        "`status` reports the damage",
+    )
     assert any("bucket/k3" in problem for problem in problems(server))
 
 
@@ -98,6 +104,7 @@ def test_temporary_read_errors_lose_no_data(new_server, tmp_path):
                 os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
         readable(hasty, 12)
         return any("I/O error" in problem for problem in problems(server))
+
     wait_until(is_reported, 60, "`status` reports the read errors")
     faults.fail_reads = False
     assert readable(s3, 12) == list(range(12))
@@ -142,8 +149,13 @@ def test_replicas_with_different_damage_repair_each_other(tmp_path):
 
         def is_repaired():
             assert readable(s3, 12) == list(range(12))
-            files = [path.read_bytes() for datanode in datanodes for path in (cluster.data(datanode) / "blocks/containers").glob("*.data")]
+            files = [
+                path.read_bytes()
+                for datanode in datanodes
+                for path in (cluster.data(datanode) / "blocks/containers").glob("*.data")
+            ]
             return all(sum(body(n) in file for file in files) == 3 for n in container[:3])
+
         wait_until(is_repaired, 100, "every datanode has every object again")
     finally:
         for name in cluster.names():

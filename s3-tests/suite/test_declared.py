@@ -20,7 +20,12 @@ CAROL = ("CAROLACCESSKEY000001", "carols-secret-1")
 
 
 def policy(action, resource="*"):
-    return json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": action, "Resource": resource}]})
+    return json.dumps(
+        {
+            "Version": "2012-10-17",
+            "Statement": [{"Effect": "Allow", "Action": action, "Resource": resource}],
+        }
+    )
 
 
 def secret(path, text):
@@ -31,10 +36,14 @@ def secret(path, text):
 @pytest.fixture
 def documented(new_server):
     """A server with the example configuration from the documentation."""
-    example = re.search(r"## Identities in the configuration.*?```toml\n(.*?)```", DOCS.read_text(), re.DOTALL).group(1)
+    example = re.search(
+        r"## Identities in the configuration.*?```toml\n(.*?)```", DOCS.read_text(), re.DOTALL
+    ).group(1)
     server = new_server(config=example, users=(), env={"CAROL_SECRET": CAROL[1]})
     secret(server.config.parent / "ada.secret", "adas-secret-1")
-    (server.config.parent / "uploads.json").write_text(policy("s3:PutObject", "arn:aws:s3:::photos/*"))
+    (server.config.parent / "uploads.json").write_text(
+        policy("s3:PutObject", "arn:aws:s3:::photos/*")
+    )
     server.start().wait_ready()
     return server
 
@@ -47,13 +56,20 @@ def test_the_documented_example_works_as_described(documented):
     carols = boto(documented.endpoint, CAROL)
     carols.put_object(Bucket="photos", Key="k", Body=b"x")
     assert carols.get_object(Bucket="photos", Key="k")["Body"].read() == b"x"
-    for call in (lambda: carols.put_object(Bucket="other", Key="k"), lambda: carols.delete_object(Bucket="photos", Key="k")):
+    for call in (
+        lambda: carols.put_object(Bucket="other", Key="k"),
+        lambda: carols.delete_object(Bucket="photos", Key="k"),
+    ):
         with refused("AccessDenied", 403):
             call()
     assert [user["UserName"] for user in iam.get_group(GroupName="staff")["Users"]] == ["carol"]
     role = iam.get_role(RoleName="backup")["Role"]
     assert role["MaxSessionDuration"] == 7200
-    assert boto(documented.endpoint, CAROL, service="sts").get_caller_identity()["Arn"].endswith(":user/carol")
+    assert (
+        boto(documented.endpoint, CAROL, service="sts")
+        .get_caller_identity()["Arn"]
+        .endswith(":user/carol")
+    )
 
 
 CONFIG = """
@@ -94,16 +110,25 @@ def test_a_start_applies_the_file_and_changes_nothing_else(new_server):
     arn = iam.list_policies(Scope="Local")["Policies"][0]["Arn"]
     # Make changes that are not in the file.
     iam.create_user(UserName="dora")
-    iam.attach_user_policy(UserName="carol", PolicyArn="arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess")
+    iam.attach_user_policy(
+        UserName="carol", PolicyArn="arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess"
+    )
     own = iam.create_access_key(UserName="carol")["AccessKey"]["AccessKeyId"]
 
     restart(server, config())
-    assert len(iam.list_policy_versions(PolicyArn=arn)["Versions"]) == 1, "a start changes nothing if everything is as configured"
+    assert len(iam.list_policy_versions(PolicyArn=arn)["Versions"]) == 1, (
+        "a start changes nothing if everything is as configured"
+    )
 
     restart(server, config(document=policy("s3:CreateBucket"), key="CAROLACCESSKEY000002"))
     shown = iam.get_policy_version(PolicyArn=arn, VersionId="v2")["PolicyVersion"]
-    assert shown["IsDefaultVersion"] and shown["Document"]["Statement"][0]["Action"] == "s3:CreateBucket"
-    keys = {key["AccessKeyId"] for key in iam.list_access_keys(UserName="carol")["AccessKeyMetadata"]}
+    assert (
+        shown["IsDefaultVersion"]
+        and shown["Document"]["Statement"][0]["Action"] == "s3:CreateBucket"
+    )
+    keys = {
+        key["AccessKeyId"] for key in iam.list_access_keys(UserName="carol")["AccessKeyMetadata"]
+    }
     assert keys == {own, "CAROLACCESSKEY000002"}
     boto(server.endpoint, ("CAROLACCESSKEY000002", CAROL[1])).create_bucket(Bucket="made")
     with refused("InvalidAccessKeyId", 403):
@@ -123,7 +148,9 @@ def test_a_start_applies_the_file_and_changes_nothing_else(new_server):
     attached = iam.list_attached_user_policies(UserName="carol")["AttachedPolicies"]
     assert [policy["PolicyName"] for policy in attached] == ["AmazonS3ReadOnlyAccess"]
     restart(server, config(key="CAROLACCESSKEY000002"))
-    assert [key["AccessKeyId"] for key in iam.list_access_keys(UserName="carol")["AccessKeyMetadata"]] == [own]
+    assert [
+        key["AccessKeyId"] for key in iam.list_access_keys(UserName="carol")["AccessKeyMetadata"]
+    ] == [own]
 
 
 OTHERS = """
@@ -163,13 +190,19 @@ def test_changes_by_an_account_cannot_prevent_the_start(new_server):
     iam.detach_group_policy(GroupName="staff", PolicyArn=arn)
     document = policy("s3:ListAllMyBuckets")
     for number in range(20):
-        full = iam.create_policy(PolicyName=f"full-{number}", PolicyDocument=document)["Policy"]["Arn"]
+        full = iam.create_policy(PolicyName=f"full-{number}", PolicyDocument=document)["Policy"][
+            "Arn"
+        ]
         iam.attach_group_policy(GroupName="staff", PolicyArn=full)
 
     restart(server, config(key="CAROLACCESSKEY000003") + OTHERS.format(account=ALICE.id))
     log = server.log.read_text().replace("\\", "")
-    for told in ('group "staff": Cannot exceed quota', 'user "carol": access key CAROLACCESSKEY000003: Cannot exceed quota',
-                 'user "erik": The group with name nobody cannot be found', 'bucket "taken-before"'):
+    for told in (
+        'group "staff": Cannot exceed quota',
+        'user "carol": access key CAROLACCESSKEY000003: Cannot exceed quota',
+        'user "erik": The group with name nobody cannot be found',
+        'bucket "taken-before"',
+    ):
         assert told in log, server.log_tail(20)
         assert [problem for problem in problems(server) if told in problem], problems(server)
     assert len(problems(server)) == 4 and ALICE.id in problems(server)[0], problems(server)
@@ -186,21 +219,36 @@ def test_changes_by_an_account_cannot_prevent_the_start(new_server):
     boto(server.endpoint, keys_of(ALICE)).delete_bucket(Bucket="taken-before")
 
     def is_made():
-        keys = {key["AccessKeyId"] for key in iam.list_access_keys(UserName="carol")["AccessKeyMetadata"]}
-        policies = {policy["PolicyArn"] for policy in iam.list_attached_group_policies(GroupName="staff")["AttachedPolicies"]}
+        keys = {
+            key["AccessKeyId"]
+            for key in iam.list_access_keys(UserName="carol")["AccessKeyMetadata"]
+        }
+        policies = {
+            policy["PolicyArn"]
+            for policy in iam.list_attached_group_policies(GroupName="staff")["AttachedPolicies"]
+        }
         return "CAROLACCESSKEY000003" in keys and arn in policies
+
     wait_until(is_made, 60, "the rest of the file is applied")
     assert iam.list_attached_user_policies(UserName="dora")["AttachedPolicies"] == []
     wait_until(lambda: problems(server) == [], 60, "`status` reports no problems")
-    assert iam.get_user(UserName="erik") and boto(server.endpoint, ROOT_KEYS).head_bucket(Bucket="taken-before")
+    assert iam.get_user(UserName="erik") and boto(server.endpoint, ROOT_KEYS).head_bucket(
+        Bucket="taken-before"
+    )
 
 
 def test_identities_of_a_missing_account_are_created_with_it(new_server):
     names = '[[iam.group]]\naccount = "late"\nname = "staff"\n\n[[bucket]]\nname = "of-the-late"\nowner = "late"\n'
     server = new_server(config=names, users=())
     server.start().wait_ready()
-    told = [problem.removeprefix("cannot apply the configuration, will retry: ") for problem in problems(server)]
-    assert sorted(told) == ['bucket "of-the-late": its owner, the account late, does not exist', "iam of account late: no such account"]
+    told = [
+        problem.removeprefix("cannot apply the configuration, will retry: ")
+        for problem in problems(server)
+    ]
+    assert sorted(told) == [
+        'bucket "of-the-late": its owner, the account late, does not exist',
+        "iam of account late: no such account",
+    ]
     made = json.loads(server.admin_command("account", "create", "late").stdout)
     late = made["access_key"], made["secret_key"]
     wait_until(lambda: problems(server) == [], 60, "`status` reports no problems")
@@ -208,12 +256,24 @@ def test_identities_of_a_missing_account_are_created_with_it(new_server):
     boto(server.endpoint, late).head_bucket(Bucket="of-the-late")
 
 
-@pytest.mark.parametrize("text, told", [
-    ('[[iam.policy]]\nname = "one"\ndocument = "{}"', 'policy "one": document'),
-    ('[[iam.role]]\nname = "r"\ntrust = "nowhere.json"', 'iam.role "r": trust: reading nowhere.json'),
-    ('[[iam.user]]\nname = "c"\naccess_key = "CKEY"\nsecret_key_file = "open.secret"', 'iam.user "c": secret_key_file: reading open.secret'),
-    ('[[iam.user]]\nname = "c"\naccess_key = "CKEY"\nsecret_key_env = "NO_SUCH"', 'iam.user "c": secret_key_env: the environment variable NO_SUCH is not set'),
-])
+@pytest.mark.parametrize(
+    "text, told",
+    [
+        ('[[iam.policy]]\nname = "one"\ndocument = "{}"', 'policy "one": document'),
+        (
+            '[[iam.role]]\nname = "r"\ntrust = "nowhere.json"',
+            'iam.role "r": trust: reading nowhere.json',
+        ),
+        (
+            '[[iam.user]]\nname = "c"\naccess_key = "CKEY"\nsecret_key_file = "open.secret"',
+            'iam.user "c": secret_key_file: reading open.secret',
+        ),
+        (
+            '[[iam.user]]\nname = "c"\naccess_key = "CKEY"\nsecret_key_env = "NO_SUCH"',
+            'iam.user "c": secret_key_env: the environment variable NO_SUCH is not set',
+        ),
+    ],
+)
 def test_an_invalid_entry_is_named_and_prevents_the_start(new_server, text, told):
     server = new_server(config=text, users=())
     (server.config.parent / "open.secret").write_text("readable-by-all")

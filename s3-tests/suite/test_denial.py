@@ -56,7 +56,9 @@ def test_stalled_uploads_do_not_exceed_the_connection_limit(new_server):
     assert boto(server.endpoint, keys_of(ALICE)).list_buckets()["Buckets"]
 
 
-def test_memory_use_depends_on_the_size_of_the_data_not_on_the_number_of_packets(server, s3, bucket):
+def test_memory_use_depends_on_the_size_of_the_data_not_on_the_number_of_packets(
+    server, s3, bucket
+):
     """Each read used to have its own buffer, so an object that was sent byte by byte needed
     thousands of times its size in memory."""
     request = Request("PUT", path_of(bucket, "k"), headers=[("content-length", "20000")])
@@ -72,6 +74,7 @@ def test_memory_use_depends_on_the_size_of_the_data_not_on_the_number_of_packets
         for _ in range(5000):
             connection.send(b"x")
             time.sleep(0.0002)
+
     threads = [threading.Thread(target=drip, args=(connection,)) for connection in connections]
     [thread.start() for thread in threads]
     [thread.join() for thread in threads]

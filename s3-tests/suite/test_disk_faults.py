@@ -74,8 +74,14 @@ def test_a_server_that_cannot_write_its_tables_exits(new_server, tmp_path, table
 @pytest.mark.xdist_group("cluster")
 def test_every_process_with_a_log_exits_at_once_after_a_failed_sync(tmp_path):
     one_copy = '[storage_classes]\nONEZONE_IA = "one"\n'
-    cluster = Cluster(tmp_path, binary()).create(om=1, scm=1, datanode=1, gateway=1, free_ports=True, extra=one_copy)
-    faults = {name: Faults(tmp_path / f"faults-{name}") for name in cluster.names() if cluster.role(name) != "gateway"}
+    cluster = Cluster(tmp_path, binary()).create(
+        om=1, scm=1, datanode=1, gateway=1, free_ports=True, extra=one_copy
+    )
+    faults = {
+        name: Faults(tmp_path / f"faults-{name}")
+        for name in cluster.names()
+        if cluster.role(name) != "gateway"
+    }
     for name, of_process in faults.items():
         cluster.process(name).env.update(of_process.env)
     stop = threading.Event()
@@ -88,6 +94,7 @@ def test_every_process_with_a_log_exits_at_once_after_a_failed_sync(tmp_path):
                 client.put_object(Bucket="bucket", Key="k", Body=b"x", StorageClass="ONEZONE_IA")
             except (BotoCoreError, ClientError):
                 time.sleep(0.05)
+
     writer = threading.Thread(target=write)
     try:
         cluster.start().wait_ready()
@@ -137,6 +144,6 @@ def lose_last_page(path):
     """Overwrites the last page that contains data with zeros."""
     with open(path, "r+b") as file:
         data = file.read()
-        last = max(at for at in range(0, len(data), 4096) if data[at:at + 4096].strip(b"\0"))
+        last = max(at for at in range(0, len(data), 4096) if data[at : at + 4096].strip(b"\0"))
         file.seek(last)
         file.write(bytes(4096))

@@ -20,15 +20,27 @@ MIB = 1 << 20
 # tests that need it are skipped.
 UNSHARE = ["unshare", "--map-root-user", "--mount"]
 can_mount = pytest.mark.skipif(
-    subprocess.run([*UNSHARE, "mount", "-t", "tmpfs", "none", "/mnt"], capture_output=True).returncode != 0,
-    reason="this machine does not allow mounts in a namespace")
+    subprocess.run(
+        [*UNSHARE, "mount", "-t", "tmpfs", "none", "/mnt"], capture_output=True
+    ).returncode
+    != 0,
+    reason="this machine does not allow mounts in a namespace",
+)
 
 
 def mounted(server, script):
     """Makes the server run in its own mount namespace. Before the server starts, `script` runs
     there with the data directory as $1.
     """
-    server.command = [*UNSHARE, "sh", "-ec", f'{script}; shift; exec "$@"', "sh", str(server.data), *server.command]
+    server.command = [
+        *UNSHARE,
+        "sh",
+        "-ec",
+        f'{script}; shift; exec "$@"',
+        "sh",
+        str(server.data),
+        *server.command,
+    ]
     return server
 
 
@@ -41,7 +53,9 @@ def refused(server):
 
 
 def repair(server, tool, *arguments):
-    run = subprocess.run([server.binary, "repair", tool, *arguments], capture_output=True, text=True, timeout=60)
+    run = subprocess.run(
+        [server.binary, "repair", tool, *arguments], capture_output=True, text=True, timeout=60
+    )
     assert run.returncode == 0, run.stderr
     return run.stdout
 
@@ -146,7 +160,10 @@ def test_no_store_is_created_in_an_unmounted_folder(new_server):
     assert "which is listed in /etc/fstab" in refused(server)
     assert not data.exists()
     server.command = command
-    mounted(server, f"mkdir -p {data.parent}; mount --bind {fstab} /etc/fstab; mount -t tmpfs none {data.parent}")
+    mounted(
+        server,
+        f"mkdir -p {data.parent}; mount --bind {fstab} /etc/fstab; mount -t tmpfs none {data.parent}",
+    )
     server.start().wait_ready()
 
 

@@ -78,10 +78,20 @@ def folder(tmp_path):
 
 
 def run(script, folder, env):
-    env = env | {"HOME": str(folder), "PATH": f"{folder}/target/release:{os.environ['PATH']}",
-                 "REPOSITORY": str(ROOT), "MACHINE": str(folder / "machine")}
-    done = subprocess.run(["bash", "-euo", "pipefail", "-c", SHELL + script], env=env, cwd=folder,
-                          capture_output=True, text=True, timeout=280)
+    env = env | {
+        "HOME": str(folder),
+        "PATH": f"{folder}/target/release:{os.environ['PATH']}",
+        "REPOSITORY": str(ROOT),
+        "MACHINE": str(folder / "machine"),
+    }
+    done = subprocess.run(
+        ["bash", "-euo", "pipefail", "-c", SHELL + script],
+        env=env,
+        cwd=folder,
+        capture_output=True,
+        text=True,
+        timeout=280,
+    )
     assert done.returncode == 0, f"{script}\n--- stdout\n{done.stdout}\n--- stderr\n{done.stderr}"
     return done.stdout
 
@@ -96,13 +106,19 @@ def test_the_commands_of_a_page_work_as_printed(page, new_server, folder):
         pytest.skip("the page has no commands for a single server")
     server = new_server().start().wait_ready()
     env = environment(server.endpoint, ROOT_KEYS) | {"TRIOXIDE_ENDPOINT": server.admin}
-    boto(server.endpoint, ROOT_KEYS).create_bucket(Bucket="photos") if page.stem == "operations" else None
+    boto(server.endpoint, ROOT_KEYS).create_bucket(
+        Bucket="photos"
+    ) if page.stem == "operations" else None
     with refused("SignatureDoesNotMatch") as caught:
         boto(server.endpoint, (ROOT_KEYS[0], "a-wrong-secret")).list_buckets()
-    script = script.replace(SERVER, server.endpoint).replace("127.0.0.1:9878", server.endpoint.removeprefix("http://"))
+    script = script.replace(SERVER, server.endpoint).replace(
+        "127.0.0.1:9878", server.endpoint.removeprefix("http://")
+    )
     script = script.replace(REQUEST_ID, caught.value.response["ResponseMetadata"]["RequestId"])
     if "/mnt/" in script or "data/raft" in script:
-        script = script.replace("/mnt/", f"{folder}/mnt/").replace("data/raft", str(stopped(new_server, folder) / "raft"))
+        script = script.replace("/mnt/", f"{folder}/mnt/").replace(
+            "data/raft", str(stopped(new_server, folder) / "raft")
+        )
     (folder / "trioxide.toml").write_text("")
     run(script, folder, env)
 
@@ -141,7 +157,11 @@ def stopped(new_server, folder):
     disks = [folder / "mnt/a/trioxide", folder / "mnt/b/trioxide"]
     for disk in disks:
         disk.mkdir(parents=True)
-    server = new_server(config=f"[datanode]\ndisks = {[str(disk) for disk in disks]}\n").start().wait_ready()
+    server = (
+        new_server(config=f"[datanode]\ndisks = {[str(disk) for disk in disks]}\n")
+        .start()
+        .wait_ready()
+    )
     assert server.stop() == 0
     # Simulate replacing the second disk with a new one.
     shutil.rmtree(disks[1])
@@ -161,7 +181,9 @@ def test_the_cluster_commands_work_as_printed(folder):
     cluster = Cluster(folder / "cluster", binary())
     wrapper = folder / "deploy/cluster/cluster.py"
     wrapper.parent.mkdir()
-    wrapper.write_text(f'#!/bin/sh\nexec python3 {ROOT}/deploy/cluster/cluster.py --free-ports --dir {cluster.folder} --bin {binary()} "$@"\n')
+    wrapper.write_text(
+        f'#!/bin/sh\nexec python3 {ROOT}/deploy/cluster/cluster.py --free-ports --dir {cluster.folder} --bin {binary()} "$@"\n'
+    )
     wrapper.chmod(0o755)
     try:
         # The guide kills a process before it runs `status`, so `status` fails.
@@ -175,7 +197,14 @@ def test_the_cluster_commands_work_as_printed(folder):
 def test_the_python_code_in_getting_started_works_as_printed(server, tmp_path):
     for code in blocks(ROOT / "docs/getting-started.md", "python"):
         env = environment(server.endpoint, keys_of(ALICE))
-        done = subprocess.run(["python", "-c", code.replace(SERVER, server.endpoint)], env=env, cwd=tmp_path, capture_output=True, text=True, timeout=100)
+        done = subprocess.run(
+            ["python", "-c", code.replace(SERVER, server.endpoint)],
+            env=env,
+            cwd=tmp_path,
+            capture_output=True,
+            text=True,
+            timeout=100,
+        )
         assert done.returncode == 0, f"{code}\n{done.stderr}"
 
 
@@ -184,15 +213,31 @@ def test_every_printed_configuration_is_valid(page, tmp_path):
     settings = blocks(page, "toml")
     if not settings:
         pytest.skip("the page has no settings")
-    for name in ("join-token", "s3.pem", "s3.key", "ada.secret", "uploads.json", "audit.token", "hooks-ca.pem", "login-ca.pem"):
-        (tmp_path / name).write_text("{}" if name.endswith("json") else "0123456789abcdef0123456789abcdef\n")
+    for name in (
+        "join-token",
+        "s3.pem",
+        "s3.key",
+        "ada.secret",
+        "uploads.json",
+        "audit.token",
+        "hooks-ca.pem",
+        "login-ca.pem",
+    ):
+        (tmp_path / name).write_text(
+            "{}" if name.endswith("json") else "0123456789abcdef0123456789abcdef\n"
+        )
         (tmp_path / name).chmod(0o600)
     for text in settings:
         path = tmp_path / "trioxide.toml"
         path.write_text(text.replace("/etc/trioxide/", f"{tmp_path}/"))
         path.chmod(0o600)
-        done = subprocess.run([binary(), "config", "--config", path], capture_output=True, text=True, timeout=30,
-                              env={"PATH": os.environ["PATH"], "CAROL_SECRET": "carols-secret-1"})
+        done = subprocess.run(
+            [binary(), "config", "--config", path],
+            capture_output=True,
+            text=True,
+            timeout=30,
+            env={"PATH": os.environ["PATH"], "CAROL_SECRET": "carols-secret-1"},
+        )
         assert done.returncode == 0, f"{text}\n{done.stderr}"
 
 
@@ -203,7 +248,11 @@ def test_links_between_pages_are_valid():
 
 
 def test_users_and_buckets_of_the_configuration_page_exist_after_the_start(new_server):
-    server = new_server(users=(), config=titled(ROOT / "docs/configuration.md", "Users and buckets", "toml"))
+    server = new_server(
+        users=(), config=titled(ROOT / "docs/configuration.md", "Users and buckets", "toml")
+    )
     server.start().wait_ready()
     keys = ("ALICEACCESSKEY000001", "8-to-256-visible-characters")
-    assert [bucket["Name"] for bucket in boto(server.endpoint, keys).list_buckets()["Buckets"]] == ["reports"]
+    assert [bucket["Name"] for bucket in boto(server.endpoint, keys).list_buckets()["Buckets"]] == [
+        "reports"
+    ]

@@ -38,14 +38,21 @@ def test_a_clean_restart_keeps_everything(new_server):
     for key, body in bodies.items():
         s3.put_object(Bucket="kept", Key=key, Body=body, Metadata={"size": str(len(body))})
     upload_id = s3.create_multipart_upload(Bucket="kept", Key="parts")["UploadId"]
-    part = s3.upload_part(Bucket="kept", Key="parts", UploadId=upload_id, PartNumber=1, Body=b"part")["ETag"]
+    part = s3.upload_part(
+        Bucket="kept", Key="parts", UploadId=upload_id, PartNumber=1, Body=b"part"
+    )["ETag"]
     assert server.stop() == 0
     server.start().wait_ready()
     for key, body in bodies.items():
         assert body_of(s3, "kept", key) == body
         assert s3.head_object(Bucket="kept", Key=key)["Metadata"] == {"size": str(len(body))}
     # A multipart upload continues after the restart.
-    s3.complete_multipart_upload(Bucket="kept", Key="parts", UploadId=upload_id, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": part}]})
+    s3.complete_multipart_upload(
+        Bucket="kept",
+        Key="parts",
+        UploadId=upload_id,
+        MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": part}]},
+    )
     assert body_of(s3, "kept", "parts") == b"part"
     assert sorted(keys_in(s3.list_objects_v2(Bucket="kept"))) == sorted([*bodies, "parts"])
 
@@ -64,6 +71,7 @@ def test_a_second_process_on_the_same_data_refuses_to_start(new_server):
 def test_a_changed_byte_on_the_disk_never_reaches_a_client(new_server):
     """With a single copy, the object is lost and its reads fail. Other objects are not affected."""
     from botocore.exceptions import ClientError, BotoCoreError
+
     server = new_server()
     server.start().wait_ready()
     s3 = boto(server.endpoint, keys_of(ALICE))

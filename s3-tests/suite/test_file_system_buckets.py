@@ -12,6 +12,7 @@ LAYOUT = "x-trioxide-bucket-layout"
 
 def create(client, name, layout, **more):
     """Creates a bucket with the header that selects its layout, which boto3 does not know."""
+
     def add_layout(request, **_):
         request.headers[LAYOUT] = layout
 
@@ -51,7 +52,10 @@ def test_the_configuration_sets_the_default_layout(new_server):
     client = boto(server.endpoint, keys_of(ALICE))
     client.create_bucket(Bucket="files")
     create(client, "flat", "object-store")
-    assert (layout_of(client, "files"), layout_of(client, "flat")) == ("file-system", "object-store")
+    assert (layout_of(client, "files"), layout_of(client, "flat")) == (
+        "file-system",
+        "object-store",
+    )
 
 
 def test_writing_an_object_creates_its_directories(s3, files):
@@ -67,8 +71,16 @@ def test_writing_an_object_creates_its_directories(s3, files):
 
 def test_a_name_is_either_a_file_or_a_directory(s3, files):
     s3.put_object(Bucket=files, Key="dir/file", Body=b"x")
-    for key, body in (("dir", b"x"), ("dir/", b"x"), ("dir/file/x", b"x"), ("dir/file/", b""), ("a//b", b"x"), ("/a", b"x"),
-                      ("a/../b", b"x"), ("./a", b"x")):
+    for key, body in (
+        ("dir", b"x"),
+        ("dir/", b"x"),
+        ("dir/file/x", b"x"),
+        ("dir/file/", b""),
+        ("a//b", b"x"),
+        ("/a", b"x"),
+        ("a/../b", b"x"),
+        ("./a", b"x"),
+    ):
         with refused("InvalidRequest", 400):
             s3.put_object(Bucket=files, Key=key, Body=body)
     with refused("InvalidRequest", 400):
@@ -85,8 +97,14 @@ def test_a_directory_is_renamed_with_everything_in_it(s3, files):
         with refused("InvalidRequest", 400):
             s3.rename_object(Bucket=files, Key=key, RenameSource="old/")
     s3.rename_object(Bucket=files, Key="other/new/", RenameSource="old/")
-    assert keys_in(s3.list_objects_v2(Bucket=files)) == ["other/", "other/3", "other/new/", "other/new/1", "other/new/sub/",
-                                                         "other/new/sub/2"]
+    assert keys_in(s3.list_objects_v2(Bucket=files)) == [
+        "other/",
+        "other/3",
+        "other/new/",
+        "other/new/1",
+        "other/new/sub/",
+        "other/new/sub/2",
+    ]
     assert body_of(s3, files, "other/new/sub/2") == b"old/sub/2"
     absent(s3, files, "old/1")
 
@@ -109,19 +127,30 @@ def test_only_an_empty_directory_can_be_deleted(s3, files):
 def test_versioning_and_object_lock_are_refused(s3, files):
     with refused("InvalidRequest", 400) as caught:
         s3.put_bucket_versioning(Bucket=files, VersioningConfiguration={"Status": "Enabled"})
-    assert "file system layout do not support versioning" in caught.value.response["Error"]["Message"]
+    assert (
+        "file system layout do not support versioning" in caught.value.response["Error"]["Message"]
+    )
     with refused("InvalidRequest", 400):
-        s3.put_object_lock_configuration(Bucket=files, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
+        s3.put_object_lock_configuration(
+            Bucket=files, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"}
+        )
     with refused("InvalidRequest", 400):
         create(s3, new_name(), "file-system", ObjectLockEnabledForBucket=True)
     s3.put_object(Bucket=files, Key="a/b", Body=b"b")
     versions = s3.list_object_versions(Bucket=files)["Versions"]
-    assert [(version["Key"], version["VersionId"]) for version in versions] == [("a/", "null"), ("a/b", "null")]
+    assert [(version["Key"], version["VersionId"]) for version in versions] == [
+        ("a/", "null"),
+        ("a/b", "null"),
+    ]
 
 
 def test_multipart_uploads_tags_and_metadata_work_as_in_other_buckets(s3, files):
-    upload = s3.create_multipart_upload(Bucket=files, Key="a/big", Metadata={"m": "1"}, Tagging="t=1")["UploadId"]
-    part = s3.upload_part(Bucket=files, Key="a/big", UploadId=upload, PartNumber=1, Body=b"x" * 100_000)
+    upload = s3.create_multipart_upload(
+        Bucket=files, Key="a/big", Metadata={"m": "1"}, Tagging="t=1"
+    )["UploadId"]
+    part = s3.upload_part(
+        Bucket=files, Key="a/big", UploadId=upload, PartNumber=1, Body=b"x" * 100_000
+    )
     parts = {"Parts": [{"PartNumber": 1, "ETag": part["ETag"]}]}
     s3.complete_multipart_upload(Bucket=files, Key="a/big", UploadId=upload, MultipartUpload=parts)
     assert body_of(s3, files, "a/big") == b"x" * 100_000

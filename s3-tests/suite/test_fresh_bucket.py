@@ -19,7 +19,10 @@ OWNER = {"ID": ALICE.id, "DisplayName": ALICE.display_name}
 DOCUMENTS = {
     "GetBucketAbac": {"AbacStatus": {"Status": "Disabled"}},
     "GetBucketAccelerateConfiguration": {},
-    "GetBucketAcl": {"Owner": OWNER, "Grants": [{"Grantee": {**OWNER, "Type": "CanonicalUser"}, "Permission": "FULL_CONTROL"}]},
+    "GetBucketAcl": {
+        "Owner": OWNER,
+        "Grants": [{"Grantee": {**OWNER, "Type": "CanonicalUser"}, "Permission": "FULL_CONTROL"}],
+    },
     "GetBucketLocation": {"LocationConstraint": None},
     "GetBucketLogging": {},
     "GetBucketNotificationConfiguration": {},
@@ -51,8 +54,12 @@ ERRORS = {
 }
 # Deprecated names of operations that are already in the tables. They send the same requests.
 DEPRECATED = {"GetBucketLifecycle", "GetBucketNotification"}
-NEEDS_ID = {"GetBucketAnalyticsConfiguration", "GetBucketIntelligentTieringConfiguration", "GetBucketInventoryConfiguration",
-            "GetBucketMetricsConfiguration"}
+NEEDS_ID = {
+    "GetBucketAnalyticsConfiguration",
+    "GetBucketIntelligentTieringConfiguration",
+    "GetBucketInventoryConfiguration",
+    "GetBucketMetricsConfiguration",
+}
 MODEL = botocore.session.get_session().get_service_model("s3")
 
 
@@ -65,12 +72,26 @@ def ask(client, operation, bucket, **more):
 
 def test_the_tables_contain_every_operation_that_reads_configuration():
     def is_about_a_bucket(name):
-        members = MODEL.operation_model(name).input_shape.members if MODEL.operation_model(name).input_shape else {}
+        members = (
+            MODEL.operation_model(name).input_shape.members
+            if MODEL.operation_model(name).input_shape
+            else {}
+        )
         reads = MODEL.operation_model(name).http["method"] == "GET"
-        return reads and "Bucket" in members and "Key" not in members and "?" in MODEL.operation_model(name).http["requestUri"]
+        return (
+            reads
+            and "Bucket" in members
+            and "Key" not in members
+            and "?" in MODEL.operation_model(name).http["requestUri"]
+        )
 
     lists = {"ListObjectsV2", "ListObjectVersions", "ListMultipartUploads"}
-    wanted = {name for name in MODEL.operation_names if is_about_a_bucket(name)} - DEPRECATED - lists - {"CreateSession"}
+    wanted = (
+        {name for name in MODEL.operation_names if is_about_a_bucket(name)}
+        - DEPRECATED
+        - lists
+        - {"CreateSession"}
+    )
     assert wanted == DOCUMENTS.keys() | ERRORS.keys()
 
 
@@ -99,15 +120,26 @@ def test_an_administrator_can_read_the_configuration(root, bucket):
     assert ask(root, "GetBucketRequestPayment", bucket) == {"Payer": "BucketOwner"}
 
 
-@pytest.mark.parametrize("query, root", [
-    ("analytics", "ListBucketAnalyticsConfigurationResult"), ("inventory", "ListInventoryConfigurationsResult"),
-    ("metrics", "ListMetricsConfigurationsResult"), ("intelligent-tiering", "ListBucketIntelligentTieringConfigurationsOutput"),
-    ("logging", "BucketLoggingStatus"), ("notification", "NotificationConfiguration"), ("accelerate", "AccelerateConfiguration"),
-    ("requestPayment", "RequestPaymentConfiguration"), ("acl", "AccessControlPolicy"),
-])
+@pytest.mark.parametrize(
+    "query, root",
+    [
+        ("analytics", "ListBucketAnalyticsConfigurationResult"),
+        ("inventory", "ListInventoryConfigurationsResult"),
+        ("metrics", "ListMetricsConfigurationsResult"),
+        ("intelligent-tiering", "ListBucketIntelligentTieringConfigurationsOutput"),
+        ("logging", "BucketLoggingStatus"),
+        ("notification", "NotificationConfiguration"),
+        ("accelerate", "AccelerateConfiguration"),
+        ("requestPayment", "RequestPaymentConfiguration"),
+        ("acl", "AccessControlPolicy"),
+    ],
+)
 def test_documents_have_the_root_elements_of_s3(send, bucket, query, root):
     """Some clients check the name of the root element."""
-    assert send(Request("GET", path_of(bucket), query)).xml.tag == "{http://s3.amazonaws.com/doc/2006-03-01/}" + root
+    assert (
+        send(Request("GET", path_of(bucket), query)).xml.tag
+        == "{http://s3.amazonaws.com/doc/2006-03-01/}" + root
+    )
 
 
 # Configuration that has no effect in Trioxide. It is refused, not stored.
@@ -120,7 +152,11 @@ REFUSED = [
     ("PUT", "replication", b"<ReplicationConfiguration/>"),
     ("POST", "metadataConfiguration", b"<MetadataConfiguration/>"),
     ("POST", "metadataTable", b"<MetadataTableConfiguration/>"),
-    ("PUT", "accelerate", b"<AccelerateConfiguration><Status>Enabled</Status></AccelerateConfiguration>"),
+    (
+        "PUT",
+        "accelerate",
+        b"<AccelerateConfiguration><Status>Enabled</Status></AccelerateConfiguration>",
+    ),
 ]
 
 
@@ -135,7 +171,9 @@ def test_a_recreated_bucket_has_no_configuration(server):
     name = new_name("again")
     client.create_bucket(Bucket=name)
     client.put_bucket_tagging(Bucket=name, Tagging={"TagSet": [{"Key": "k", "Value": "v"}]})
-    client.put_bucket_request_payment(Bucket=name, RequestPaymentConfiguration={"Payer": "Requester"})
+    client.put_bucket_request_payment(
+        Bucket=name, RequestPaymentConfiguration={"Payer": "Requester"}
+    )
     client.delete_bucket(Bucket=name)
     client.create_bucket(Bucket=name)
     with refused("NoSuchTagSet", 404):

@@ -13,7 +13,9 @@ from harness.wire import Connection, Request, path_of
 
 def raw(server, signer, bucket, headers, body=b"hello", method="PUT", key="k"):
     """Returns a signed request with the raw lines in `headers` (bytes) added to its head."""
-    request = Request(method, path_of(bucket, key), headers=[("x-amz-content-sha256", "UNSIGNED-PAYLOAD")])
+    request = Request(
+        method, path_of(bucket, key), headers=[("x-amz-content-sha256", "UNSIGNED-PAYLOAD")]
+    )
     signer.sign(request, server.endpoint, moment=now())
     request.without("content-length")
     head = request.head_bytes()[:-2]
@@ -43,12 +45,31 @@ def answer_of(server, data):
 SMUGGLED = b"GET /smuggled HTTP/1.1\r\nhost: h\r\n\r\n"
 
 
-@pytest.mark.parametrize("headers", [
-    [b"content-length: 5", b"content-length: 6"], [b"content-length: 5", b"content-length: 5"], [b"content-length: 5, 5"], [b"content-length: 5, 6"], [b"content-length: +5"], [b"content-length: 0x5"], [b"content-length: 5;"],
-    [b"content-length: -1"], [b"content-length: "], [b"content-length: 5 5"], [b"content-length: 18446744073709551616"],
-    [b"content-length: 18446744073709551617"], [b"transfer-encoding: xchunked"], [b"transfer-encoding: identity"], [b"transfer-encoding: gzip"],
-    [b"content-length : 5"], [b"content-length: 5", b" folded: 1"], [b"content-length: 5\rx: y"], [b"x\x00y: 1", b"content-length: 5"],
-], ids=repr)
+@pytest.mark.parametrize(
+    "headers",
+    [
+        [b"content-length: 5", b"content-length: 6"],
+        [b"content-length: 5", b"content-length: 5"],
+        [b"content-length: 5, 5"],
+        [b"content-length: 5, 6"],
+        [b"content-length: +5"],
+        [b"content-length: 0x5"],
+        [b"content-length: 5;"],
+        [b"content-length: -1"],
+        [b"content-length: "],
+        [b"content-length: 5 5"],
+        [b"content-length: 18446744073709551616"],
+        [b"content-length: 18446744073709551617"],
+        [b"transfer-encoding: xchunked"],
+        [b"transfer-encoding: identity"],
+        [b"transfer-encoding: gzip"],
+        [b"content-length : 5"],
+        [b"content-length: 5", b" folded: 1"],
+        [b"content-length: 5\rx: y"],
+        [b"x\x00y: 1", b"content-length: 5"],
+    ],
+    ids=repr,
+)
 def test_an_ambiguous_length_is_refused(server, signer, s3, bucket, headers):
     first, second = answer_of(server, raw(server, signer, bucket, headers) + SMUGGLED)
     assert first is None or 400 <= first.status < 500 or first.status == 501, str(first)
@@ -56,12 +77,22 @@ def test_an_ambiguous_length_is_refused(server, signer, s3, bucket, headers):
     assert s3.list_objects_v2(Bucket=bucket)["KeyCount"] == 0
 
 
-@pytest.mark.parametrize("headers", [[b"content-length: 5", b"transfer-encoding: chunked"], [b"transfer-encoding: chunked", b"content-length: 5"],
-                                     [b"transfer-encoding: chunked", b"transfer-encoding: chunked"], [b"transfer-encoding: chunked, identity"]], ids=repr)
+@pytest.mark.parametrize(
+    "headers",
+    [
+        [b"content-length: 5", b"transfer-encoding: chunked"],
+        [b"transfer-encoding: chunked", b"content-length: 5"],
+        [b"transfer-encoding: chunked", b"transfer-encoding: chunked"],
+        [b"transfer-encoding: chunked, identity"],
+    ],
+    ids=repr,
+)
 def test_a_body_with_length_and_chunks_cannot_smuggle_a_request(server, signer, bucket, headers):
     body = b"0\r\n\r\n" + SMUGGLED
     first, second = answer_of(server, raw(server, signer, bucket, headers, body))
-    assert first is None or first.status >= 400 or not second, f"{first}: the server read a second request from the body"
+    assert first is None or first.status >= 400 or not second, (
+        f"{first}: the server read a second request from the body"
+    )
 
 
 def test_five_hundred_headers_or_a_megabyte_of_them_are_refused(server, signer, bucket):
@@ -73,8 +104,14 @@ def test_five_hundred_headers_or_a_megabyte_of_them_are_refused(server, signer, 
 
 
 def test_a_uri_of_a_megabyte_and_ten_thousand_parameters_are_refused(server, signer, bucket):
-    for target in ("/" + "a" * (1 << 20), f"/{bucket}?" + "&".join(f"a{n}=1" for n in range(10_000))):
-        first, _ = answer_of(server, f"GET {target} HTTP/1.1\r\nhost: h\r\nx-amz-date: {amz_date(now())}\r\n\r\n".encode())
+    for target in (
+        "/" + "a" * (1 << 20),
+        f"/{bucket}?" + "&".join(f"a{n}=1" for n in range(10_000)),
+    ):
+        first, _ = answer_of(
+            server,
+            f"GET {target} HTTP/1.1\r\nhost: h\r\nx-amz-date: {amz_date(now())}\r\n\r\n".encode(),
+        )
         assert first is None or first.status in (400, 403, 414, 431), str(first)
 
 
@@ -82,7 +119,11 @@ def test_an_unexpected_body_is_not_kept_in_memory(server, signer, s3, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=b"x")
     before = server.rss()
     for method in ("GET", "DELETE", "HEAD"):
-        request = signer.sign(Request(method, path_of(bucket, "absent")), server.endpoint, payload_hash="UNSIGNED-PAYLOAD")
+        request = signer.sign(
+            Request(method, path_of(bucket, "absent")),
+            server.endpoint,
+            payload_hash="UNSIGNED-PAYLOAD",
+        )
         request.set("content-length", str(1 << 30))
         with Connection(server.endpoint, timeout=20) as connection:
             connection.send(request.head_bytes())
@@ -98,6 +139,7 @@ def test_an_unexpected_body_is_not_kept_in_memory(server, signer, s3, bucket):
 
 def test_random_bytes_do_not_crash_the_server(server, s3):
     import random
+
     rng = random.Random(11)
     for _ in range(60):
         data = bytes(rng.randrange(256) for _ in range(rng.randrange(1, 400))) + b"\r\n\r\n"
@@ -134,6 +176,8 @@ def test_a_connection_with_an_endless_head_is_closed(server):
 def test_absolute_targets_are_accepted(server, signer, s3, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=b"absolute")
     request = signer.sign(Request("GET", path_of(bucket, "k")), server.endpoint)
-    data = request.head_bytes().replace(f"GET /{bucket}".encode(), f"GET {server.endpoint}/{bucket}".encode(), 1)
+    data = request.head_bytes().replace(
+        f"GET /{bucket}".encode(), f"GET {server.endpoint}/{bucket}".encode(), 1
+    )
     first, _ = answer_of(server, data)
     assert first is not None and (first.status, first.body) == (200, b"absolute"), str(first)

@@ -13,7 +13,9 @@ from processes import wait_until
 @pytest.fixture
 def worked(server, bucket):
     """A finished workload whose objects are all intact."""
-    load = Workload([server.endpoint], keys_of(ALICE), bucket, clients=3, multipart=0, seed=5).start()
+    load = Workload(
+        [server.endpoint], keys_of(ALICE), bucket, clients=3, multipart=0, seed=5
+    ).start()
     wait_until(lambda: load.total() >= 30, 60, "30 writes")
     load.stop()
     assert load.verify() > 0
@@ -22,8 +24,12 @@ def worked(server, bucket):
 
 def settled(load):
     """Returns a key with known, nonempty content."""
-    return next(key for worker in load.workers for key, value in worker.values.items()
-                if key.startswith("once/") and value.settled and value.settled[1] > 0 and not value.open)
+    return next(
+        key
+        for worker in load.workers
+        for key, value in worker.values.items()
+        if key.startswith("once/") and value.settled and value.settled[1] > 0 and not value.open
+    )
 
 
 def test_a_lost_object_is_noticed(worked, s3, bucket):
@@ -48,7 +54,10 @@ def test_an_unexpected_object_is_noticed(worked, s3, bucket):
 
 
 def test_a_wrong_value_in_a_register_is_noticed(worked, s3, bucket):
-    key = next((key for worker in worked.workers for key in worker.values if key.startswith("register/")), None)
+    key = next(
+        (key for worker in worked.workers for key in worker.values if key.startswith("register/")),
+        None,
+    )
     assert key, "the workload wrote no register; choose another seed"
     s3.put_object(Bucket=bucket, Key=key, Body=b"an old value")
     with pytest.raises(Violation):
@@ -61,14 +70,33 @@ def case(name, outcome):
 
 @pytest.fixture
 def expectations():
-    areas = [{"name": "lists", "cases": ["test_list_*"]}, {"name": "locks", "cases": ["test_lock_*"]}, {"name": "rest", "cases": ["test_*"]}]
-    return Expectations(areas, [{"reason": "not built", "areas": ["locks"]}, {"reason": "impossible", "cases": ["test_list_b", "test_enc[kms-1]"]}])
+    areas = [
+        {"name": "lists", "cases": ["test_list_*"]},
+        {"name": "locks", "cases": ["test_lock_*"]},
+        {"name": "rest", "cases": ["test_*"]},
+    ]
+    return Expectations(
+        areas,
+        [
+            {"reason": "not built", "areas": ["locks"]},
+            {"reason": "impossible", "cases": ["test_list_b", "test_enc[kms-1]"]},
+        ],
+    )
 
 
 def test_only_unexpected_failures_are_counted_as_failed(expectations):
-    tally = Tally(expectations, [case("test_list_a", "passed"), case("test_list_b", "failed"), case("test_lock_x", "error"),
-                                 case("test_list_c", "failed"), case("test_other", "skipped"), case("test_enc[kms-1]", "failed"),
-                                 case("test_enc[kms-2]", "failed")])
+    tally = Tally(
+        expectations,
+        [
+            case("test_list_a", "passed"),
+            case("test_list_b", "failed"),
+            case("test_lock_x", "error"),
+            case("test_list_c", "failed"),
+            case("test_other", "skipped"),
+            case("test_enc[kms-1]", "failed"),
+            case("test_enc[kms-2]", "failed"),
+        ],
+    )
     assert sorted(c["case"] for c in tally.unexpected) == ["test_enc[kms-2]", "test_list_c"]
     assert tally.rows["lists"] == {"passed": 1, "expected": 1, "failed": 1, "skipped": 0}
     assert tally.rows["locks"] == {"passed": 0, "expected": 1, "failed": 0, "skipped": 0}
@@ -76,7 +104,9 @@ def test_only_unexpected_failures_are_counted_as_failed(expectations):
 
 
 def test_a_listed_case_that_passes_is_reported(expectations):
-    assert Tally(expectations, [case("test_list_b", "passed"), case("test_lock_x", "passed")]).better == ["test_list_b"]
+    assert Tally(
+        expectations, [case("test_list_b", "passed"), case("test_lock_x", "passed")]
+    ).better == ["test_list_b"]
 
 
 def test_an_expectation_needs_a_reason_and_an_area_that_exists():

@@ -35,7 +35,9 @@ class Zeros:
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("size", [100 << 20, pytest.param(1 << 30, marks=pytest.mark.long)], ids=["100MiB", "1GiB"])
+@pytest.mark.parametrize(
+    "size", [100 << 20, pytest.param(1 << 30, marks=pytest.mark.long)], ids=["100MiB", "1GiB"]
+)
 def test_eight_clients_with_large_objects_fit_in_300_mib(new_server, size):
     server = new_server()
     server.start().wait_ready()
@@ -47,11 +49,18 @@ def test_eight_clients_with_large_objects_fit_in_300_mib(new_server, size):
             peak.append(server.rss())
 
     def work(number):
-        client = boto(server.endpoint, keys_of(ALICE), request_checksum_calculation="when_required", response_checksum_validation="when_required")
+        client = boto(
+            server.endpoint,
+            keys_of(ALICE),
+            request_checksum_calculation="when_required",
+            response_checksum_validation="when_required",
+        )
         try:
             client.put_object(Bucket="bucket", Key=f"k{number}", Body=Zeros(size))
             seen = 0
-            for piece in client.get_object(Bucket="bucket", Key=f"k{number}")["Body"].iter_chunks(1 << 20):
+            for piece in client.get_object(Bucket="bucket", Key=f"k{number}")["Body"].iter_chunks(
+                1 << 20
+            ):
                 seen += len(piece)
             assert seen == size
             client.delete_object(Bucket="bucket", Key=f"k{number}")
@@ -78,10 +87,15 @@ def test_a_client_that_does_not_read_uses_little_memory(new_server):
     before = server.rss()
     from harness.sigv4 import Signer
     from harness.wire import Connection
+
     stalled = []
     for _ in range(40):
         connection = Connection(server.endpoint)
-        connection.send(Signer(*keys_of(ALICE)).sign(Request("GET", path_of("bucket", "k")), server.endpoint).to_bytes())
+        connection.send(
+            Signer(*keys_of(ALICE))
+            .sign(Request("GET", path_of("bucket", "k")), server.endpoint)
+            .to_bytes()
+        )
         assert connection.read_head().startswith(b"HTTP/1.1 200")
         stalled.append(connection)
     assert server.rss() < before + (150 << 20)
@@ -99,7 +113,11 @@ def test_32_parallel_parts_fit_into_a_small_container(new_server):
         server.start().wait_ready()
         s3 = boto(server.endpoint, keys_of(ALICE))
         s3.create_bucket(Bucket="bucket")
-        upload = dict(Bucket="bucket", Key="k", UploadId=s3.create_multipart_upload(Bucket="bucket", Key="k")["UploadId"])
+        upload = dict(
+            Bucket="bucket",
+            Key="k",
+            UploadId=s3.create_multipart_upload(Bucket="bucket", Key="k")["UploadId"],
+        )
         parts, failures, body = {}, [], os.urandom(8 << 20)
 
         def send(number):
@@ -108,6 +126,7 @@ def test_32_parallel_parts_fit_into_a_small_container(new_server):
                 parts[number] = client.upload_part(PartNumber=number, Body=body, **upload)["ETag"]
             except Exception as error:
                 failures.append(error)
+
         senders = [threading.Thread(target=send, args=(number,)) for number in range(1, 33)]
         [sender.start() for sender in senders]
         [sender.join() for sender in senders]

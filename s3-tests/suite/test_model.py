@@ -26,7 +26,9 @@ def split(name):
     return http["method"], "{Key+}" in path, query
 
 
-WITH_SUBRESOURCE = [name for name in MODEL.operation_names if name not in ELSEWHERE and split(name)[2]]
+WITH_SUBRESOURCE = [
+    name for name in MODEL.operation_names if name not in ELSEWHERE and split(name)[2]
+]
 BUILT_SUBRESOURCES = {
     "CreateMultipartUpload",
     "DeleteBucketCors",
@@ -115,12 +117,18 @@ def test_an_operation_with_a_subresource_is_never_mistaken_for_another(send, s3,
     _, of_object, query = split(name)
     path = path_of(bucket, "k") if of_object else path_of(bucket)
     for method in ("GET", "PUT", "POST", "DELETE"):
-        response = send(Request(method, path, query, body=b"<x/>" if method in ("PUT", "POST") else b""))
+        response = send(
+            Request(method, path, query, body=b"<x/>" if method in ("PUT", "POST") else b"")
+        )
         own = method == MODEL.operation_model(name).http["method"]
         if own and name not in BUILT_SUBRESOURCES:
-            assert (response.status, response.code) == (501, "NotImplemented"), f"{method} {query}: {response}"
+            assert (response.status, response.code) == (501, "NotImplemented"), (
+                f"{method} {query}: {response}"
+            )
         elif method in ("PUT", "POST", "DELETE") and not own:
-            assert response.status >= 400 or is_built(method, of_object, query), f"{method} {query}: {response}"
+            assert response.status >= 400 or is_built(method, of_object, query), (
+                f"{method} {query}: {response}"
+            )
         if not of_object and method == "GET" and own and name not in BUILT_SUBRESOURCES:
             assert b"<Contents>" not in response.body, f"{query} was treated as a listing"
     assert body_of(s3, bucket, "k") == b"untouched"
@@ -131,13 +139,32 @@ def test_an_operation_with_a_subresource_is_never_mistaken_for_another(send, s3,
     s3.head_bucket(Bucket=bucket)
 
 
-@pytest.mark.parametrize("method, scope", [("PUT", "bucket"), ("DELETE", "bucket"), ("PUT", "object"), ("DELETE", "object"), ("POST", "object")])
+@pytest.mark.parametrize(
+    "method, scope",
+    [
+        ("PUT", "bucket"),
+        ("DELETE", "bucket"),
+        ("PUT", "object"),
+        ("DELETE", "object"),
+        ("POST", "object"),
+    ],
+)
 def test_a_write_with_an_unknown_query_changes_nothing(send, s3, bucket, method, scope):
     if scope == "object":
         s3.put_object(Bucket=bucket, Key="k", Body=b"untouched")
     path = path_of(bucket, "k") if scope == "object" else path_of(bucket)
-    response = send(Request(method, path, "thingOfTheFuture&x-id=DoThing", body=b"other" if method == "PUT" and scope == "object" else b""))
-    assert (response.status, response.code) in ((501, "NotImplemented"), (405, "MethodNotAllowed")), str(response)
+    response = send(
+        Request(
+            method,
+            path,
+            "thingOfTheFuture&x-id=DoThing",
+            body=b"other" if method == "PUT" and scope == "object" else b"",
+        )
+    )
+    assert (response.status, response.code) in (
+        (501, "NotImplemented"),
+        (405, "MethodNotAllowed"),
+    ), str(response)
     s3.head_bucket(Bucket=bucket)
     if scope == "object":
         assert body_of(s3, bucket, "k") == b"untouched"
@@ -148,9 +175,13 @@ def test_annotations_do_not_touch_the_object(s3, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=b"untouched")
     if not hasattr(s3, "put_object_annotation"):
         pytest.skip("this boto3 does not support annotations")
-    for call in (lambda: s3.put_object_annotation(Bucket=bucket, Key="k", AnnotationName="a", AnnotationPayload=b"text"),
-                 lambda: s3.get_object_annotation(Bucket=bucket, Key="k", AnnotationName="a"),
-                 lambda: s3.delete_object_annotation(Bucket=bucket, Key="k", AnnotationName="a")):
+    for call in (
+        lambda: s3.put_object_annotation(
+            Bucket=bucket, Key="k", AnnotationName="a", AnnotationPayload=b"text"
+        ),
+        lambda: s3.get_object_annotation(Bucket=bucket, Key="k", AnnotationName="a"),
+        lambda: s3.delete_object_annotation(Bucket=bucket, Key="k", AnnotationName="a"),
+    ):
         with pytest.raises(s3.exceptions.ClientError) as caught:
             call()
         assert caught.value.response["ResponseMetadata"]["HTTPStatusCode"] == 501
@@ -160,16 +191,34 @@ def test_annotations_do_not_touch_the_object(s3, bucket):
 # --- headers ---
 
 BUILT = {
-    "AbortMultipartUpload": ("DELETE", "k", "uploadId={upload}"), "CompleteMultipartUpload": ("POST", "k", "uploadId={upload}"),
-    "CopyObject": ("PUT", "copy", ""), "CreateBucket": ("PUT", None, ""), "CreateMultipartUpload": ("POST", "k", "uploads"),
-    "DeleteBucket": ("DELETE", None, ""), "DeleteObject": ("DELETE", "k", ""), "DeleteObjects": ("POST", None, "delete"),
-    "GetBucketLocation": ("GET", None, "location"), "GetObject": ("GET", "k", ""), "HeadBucket": ("HEAD", None, ""), "HeadObject": ("HEAD", "k", ""),
-    "ListBuckets": ("GET", None, ""), "ListMultipartUploads": ("GET", None, "uploads"), "ListObjectVersions": ("GET", None, "versions"),
-    "ListObjects": ("GET", None, ""), "ListObjectsV2": ("GET", None, "list-type=2"), "ListParts": ("GET", "k", "uploadId={upload}"),
-    "GetBucketAcl": ("GET", None, "acl"), "GetObjectAcl": ("GET", "k", "acl"), "PutBucketAcl": ("PUT", None, "acl"), "PutObjectAcl": ("PUT", "k", "acl"),
-    "PutBucketPolicy": ("PUT", None, "policy"), "DeleteBucketPolicy": ("DELETE", None, "policy"),
-    "PutBucketLifecycleConfiguration": ("PUT", None, "lifecycle"), "PutBucketNotificationConfiguration": ("PUT", None, "notification"),
-    "PutObject": ("PUT", "k", ""), "UploadPart": ("PUT", "k", "uploadId={upload}&partNumber=1"),
+    "AbortMultipartUpload": ("DELETE", "k", "uploadId={upload}"),
+    "CompleteMultipartUpload": ("POST", "k", "uploadId={upload}"),
+    "CopyObject": ("PUT", "copy", ""),
+    "CreateBucket": ("PUT", None, ""),
+    "CreateMultipartUpload": ("POST", "k", "uploads"),
+    "DeleteBucket": ("DELETE", None, ""),
+    "DeleteObject": ("DELETE", "k", ""),
+    "DeleteObjects": ("POST", None, "delete"),
+    "GetBucketLocation": ("GET", None, "location"),
+    "GetObject": ("GET", "k", ""),
+    "HeadBucket": ("HEAD", None, ""),
+    "HeadObject": ("HEAD", "k", ""),
+    "ListBuckets": ("GET", None, ""),
+    "ListMultipartUploads": ("GET", None, "uploads"),
+    "ListObjectVersions": ("GET", None, "versions"),
+    "ListObjects": ("GET", None, ""),
+    "ListObjectsV2": ("GET", None, "list-type=2"),
+    "ListParts": ("GET", "k", "uploadId={upload}"),
+    "GetBucketAcl": ("GET", None, "acl"),
+    "GetObjectAcl": ("GET", "k", "acl"),
+    "PutBucketAcl": ("PUT", None, "acl"),
+    "PutObjectAcl": ("PUT", "k", "acl"),
+    "PutBucketPolicy": ("PUT", None, "policy"),
+    "DeleteBucketPolicy": ("DELETE", None, "policy"),
+    "PutBucketLifecycleConfiguration": ("PUT", None, "lifecycle"),
+    "PutBucketNotificationConfiguration": ("PUT", None, "notification"),
+    "PutObject": ("PUT", "k", ""),
+    "UploadPart": ("PUT", "k", "uploadId={upload}&partNumber=1"),
     "UploadPartCopy": ("PUT", "k", "uploadId={upload}&partNumber=1"),
 }
 
@@ -240,9 +289,13 @@ MOOT = {"x-amz-optional-object-attributes"}
 def unobeyed():
     for name in sorted(BUILT):
         shape = MODEL.operation_model(name).input_shape
-        for member in (shape.members.values() if shape else ()):
+        for member in shape.members.values() if shape else ():
             header = member.serialization.get("name", "").lower()
-            if member.serialization.get("location") == "header" and header.startswith("x-amz-") and header not in OBEYED | MOOT:
+            if (
+                member.serialization.get("location") == "header"
+                and header.startswith("x-amz-")
+                and header not in OBEYED | MOOT
+            ):
                 value = (getattr(member, "enum", None) or ["1"])[-1]
                 yield name, header, value
 
@@ -252,15 +305,20 @@ def ask(send, s3, bucket):
     """Sends a valid request for an implemented operation, with the additional headers."""
     s3.put_object(Bucket=bucket, Key="k", Body=b"untouched")
     upload = s3.create_multipart_upload(Bucket=bucket, Key="k")["UploadId"]
-    etag = s3.upload_part(Bucket=bucket, Key="k", UploadId=upload, PartNumber=1, Body=b"other")["ETag"]
+    etag = s3.upload_part(Bucket=bucket, Key="k", UploadId=upload, PartNumber=1, Body=b"other")[
+        "ETag"
+    ]
     acl = f"<AccessControlPolicy><Owner><ID>{ALICE.id}</ID></Owner><AccessControlList/></AccessControlPolicy>".encode()
     bodies = {
-        "PutObject": b"other", "UploadPart": b"other", "DeleteObjects": b"<Delete><Object><Key>k</Key></Object></Delete>",
+        "PutObject": b"other",
+        "UploadPart": b"other",
+        "DeleteObjects": b"<Delete><Object><Key>k</Key></Object></Delete>",
         "CompleteMultipartUpload": f"<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part></CompleteMultipartUpload>".encode(),
         "PutBucketLifecycleConfiguration": b"<LifecycleConfiguration><Rule><Prefix/><Status>Enabled</Status><Expiration><Days>1</Days></Expiration></Rule>"
-                                           b"</LifecycleConfiguration>",
+        b"</LifecycleConfiguration>",
         "PutBucketNotificationConfiguration": b"<NotificationConfiguration/>",
-        "PutBucketAcl": acl, "PutObjectAcl": acl,
+        "PutBucketAcl": acl,
+        "PutObjectAcl": acl,
         "PutBucketPolicy": f"""{{"Version": "2012-10-17", "Statement": [{{"Effect": "Allow", "Principal": {{"AWS": "{ALICE.id}"}},
                                "Action": "s3:*", "Resource": "arn:aws:s3:::{bucket}"}}]}}""".encode(),
     }
@@ -270,13 +328,16 @@ def ask(send, s3, bucket):
         if name in ("CreateBucket", "DeleteBucket"):
             path = path_of(bucket + "-other")
         else:
-            path = path_of(bucket, key) if key else "/" if name == "ListBuckets" else path_of(bucket)
+            path = (
+                path_of(bucket, key) if key else "/" if name == "ListBuckets" else path_of(bucket)
+            )
         body, headers = bodies.get(name, b""), list(headers)
         if "Copy" in name:
             headers.append(("x-amz-copy-source", path_of(bucket, "k")))
         if name in ("DeleteObjects", "PutBucketLifecycleConfiguration"):
             headers.append(("content-md5", content_md5(body)))
         return send(Request(method, path, query.format(upload=upload), headers=headers, body=body))
+
     if not s3.list_buckets(Prefix=bucket + "-other")["Buckets"]:
         s3.create_bucket(Bucket=bucket + "-other")
     return ask
@@ -292,5 +353,7 @@ def test_an_implemented_operation_succeeds(ask, name):
 @pytest.mark.parametrize("name, header, value", list(unobeyed()))
 def test_a_header_is_supported_or_refused(ask, s3, bucket, name, header, value):
     response = ask(name, (header, value))
-    assert response.status in (400, 501), f"{name} accepted {header}: {value} without effect: {response}"
+    assert response.status in (400, 501), (
+        f"{name} accepted {header}: {value} without effect: {response}"
+    )
     assert body_of(s3, bucket, "k") == b"untouched"

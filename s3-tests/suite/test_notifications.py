@@ -22,7 +22,11 @@ def settings(folder, receiver, other=None, **more):
     token = folder / "token"
     token.write_text(TOKEN + "\n")
     token.chmod(0o600)
-    lines = ["[notifications.audit]", f'url = "http://127.0.0.1:{receiver.port}/hook?x=1"', f"token_file = {json.dumps(str(token))}"]
+    lines = [
+        "[notifications.audit]",
+        f'url = "http://127.0.0.1:{receiver.port}/hook?x=1"',
+        f"token_file = {json.dumps(str(token))}",
+    ]
     lines += [f"{name} = {json.dumps(value)}" for name, value in more.items()]
     if other is not None:
         lines += ["[notifications.other-one]", f'url = "http://127.0.0.1:{other.port}"']
@@ -32,6 +36,7 @@ def settings(folder, receiver, other=None, **more):
 @pytest.fixture(scope="module")
 def notifying(tmp_path_factory, receiver):
     from harness.server import Server
+
     folder = tmp_path_factory.mktemp("server-notifications")
     server = Server(folder, config=settings(folder, receiver, Receiver()))
     server.start().wait_ready()
@@ -53,7 +58,13 @@ def notified(alice):
     return name
 
 
-EVERYTHING = ["s3:ObjectCreated:*", "s3:ObjectRemoved:*", "s3:ObjectTagging:*", "s3:ObjectAcl:Put", "s3:LifecycleExpiration:*"]
+EVERYTHING = [
+    "s3:ObjectCreated:*",
+    "s3:ObjectRemoved:*",
+    "s3:ObjectTagging:*",
+    "s3:ObjectAcl:Put",
+    "s3:LifecycleExpiration:*",
+]
 
 
 def arn(name="audit", service="sqs"):
@@ -63,13 +74,17 @@ def arn(name="audit", service="sqs"):
 def queue(events=EVERYTHING, to="audit", rules=(), name="all"):
     configuration = {"Id": name, "QueueArn": arn(to), "Events": list(events)}
     if rules:
-        configuration["Filter"] = {"Key": {"FilterRules": [{"Name": end, "Value": value} for end, value in rules]}}
+        configuration["Filter"] = {
+            "Key": {"FilterRules": [{"Name": end, "Value": value} for end, value in rules]}
+        }
     return configuration
 
 
 def notify(client, bucket, *configurations):
     client.put_bucket_notification_configuration(
-        Bucket=bucket, NotificationConfiguration={"QueueConfigurations": list(configurations) or [queue()]})
+        Bucket=bucket,
+        NotificationConfiguration={"QueueConfigurations": list(configurations) or [queue()]},
+    )
 
 
 def about(receiver, bucket):
@@ -77,7 +92,11 @@ def about(receiver, bucket):
 
 
 def await_about(receiver, bucket, count, timeout=30):
-    wait_until(lambda: len(about(receiver, bucket)) >= count, timeout, f"{count} events of {bucket}: {about(receiver, bucket)}")
+    wait_until(
+        lambda: len(about(receiver, bucket)) >= count,
+        timeout,
+        f"{count} events of {bucket}: {about(receiver, bucket)}",
+    )
     return about(receiver, bucket)
 
 
@@ -85,45 +104,86 @@ def names(records):
     return [(record["eventName"], record["s3"]["object"]["key"]) for record in records]
 
 
-def test_an_event_describes_the_change_the_user_and_the_object(alice, notifying, receiver, notified):
+def test_an_event_describes_the_change_the_user_and_the_object(
+    alice, notifying, receiver, notified
+):
     put = alice.put_object(Bucket=notified, Key="a folder/ä cat+1.jpg", Body=b"x" * 100)
     [record] = await_about(receiver, notified, 1)
-    assert record["eventSource"] == "aws:s3" and record["eventVersion"] == "2.1" and record["awsRegion"] == "us-east-1"
+    assert (
+        record["eventSource"] == "aws:s3"
+        and record["eventVersion"] == "2.1"
+        and record["awsRegion"] == "us-east-1"
+    )
     assert record["eventName"] == "ObjectCreated:Put"
     assert record["userIdentity"] == {"principalId": f"AWS:{ALICE.id}"}
     assert record["requestParameters"] == {"sourceIPAddress": "127.0.0.1"}
     assert record["responseElements"]["x-amz-request-id"] == put["ResponseMetadata"]["RequestId"]
     s3 = record["s3"]
     assert (s3["s3SchemaVersion"], s3["configurationId"]) == ("1.0", "all")
-    assert s3["bucket"] == {"name": notified, "ownerIdentity": {"principalId": ALICE.id}, "arn": f"arn:aws:s3:::{notified}"}
+    assert s3["bucket"] == {
+        "name": notified,
+        "ownerIdentity": {"principalId": ALICE.id},
+        "arn": f"arn:aws:s3:::{notified}",
+    }
     sequencer = s3["object"].pop("sequencer")
     assert int(sequencer, 16) > 0
-    assert s3["object"] == {"key": "a+folder/%C3%A4+cat%2B1.jpg", "size": 100, "eTag": put["ETag"].strip('"')}
+    assert s3["object"] == {
+        "key": "a+folder/%C3%A4+cat%2B1.jpg",
+        "size": 100,
+        "eTag": put["ETag"].strip('"'),
+    }
     path, headers, _ = receiver.heads[-1]
-    assert path == "/hook?x=1" and headers["authorization"] == f"Bearer {TOKEN}" and headers["content-type"] == "application/json"
-    assert any(test["Bucket"] == notified for test in receiver.tests()), "the destination got a test event for the configuration"
+    assert (
+        path == "/hook?x=1"
+        and headers["authorization"] == f"Bearer {TOKEN}"
+        and headers["content-type"] == "application/json"
+    )
+    assert any(test["Bucket"] == notified for test in receiver.tests()), (
+        "the destination got a test event for the configuration"
+    )
 
 
 def test_every_kind_of_change_sends_an_event_in_order(alice, receiver, notified):
     alice.put_object(Bucket=notified, Key="a", Body=b"x")
     alice.copy_object(Bucket=notified, Key="b", CopySource={"Bucket": notified, "Key": "a"})
     upload = alice.create_multipart_upload(Bucket=notified, Key="c")["UploadId"]
-    etag = alice.upload_part(Bucket=notified, Key="c", UploadId=upload, PartNumber=1, Body=b"y")["ETag"]
-    alice.complete_multipart_upload(Bucket=notified, Key="c", UploadId=upload, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]})
-    alice.put_object_tagging(Bucket=notified, Key="a", Tagging={"TagSet": [{"Key": "k", "Value": "v"}]})
+    etag = alice.upload_part(Bucket=notified, Key="c", UploadId=upload, PartNumber=1, Body=b"y")[
+        "ETag"
+    ]
+    alice.complete_multipart_upload(
+        Bucket=notified,
+        Key="c",
+        UploadId=upload,
+        MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]},
+    )
+    alice.put_object_tagging(
+        Bucket=notified, Key="a", Tagging={"TagSet": [{"Key": "k", "Value": "v"}]}
+    )
     alice.delete_object_tagging(Bucket=notified, Key="a")
     alice.put_object_acl(Bucket=notified, Key="a", ACL="public-read")
     alice.delete_object(Bucket=notified, Key="a")
     alice.delete_object(Bucket=notified, Key="absent")
     alice.delete_objects(Bucket=notified, Delete={"Objects": [{"Key": "b"}, {"Key": "c"}]})
-    expected = [("ObjectCreated:Put", "a"), ("ObjectCreated:Copy", "b"), ("ObjectCreated:CompleteMultipartUpload", "c"), ("ObjectTagging:Put", "a"),
-                ("ObjectTagging:Delete", "a"), ("ObjectAcl:Put", "a"), ("ObjectRemoved:Delete", "a"), ("ObjectRemoved:Delete", "b"),
-                ("ObjectRemoved:Delete", "c")]
+    expected = [
+        ("ObjectCreated:Put", "a"),
+        ("ObjectCreated:Copy", "b"),
+        ("ObjectCreated:CompleteMultipartUpload", "c"),
+        ("ObjectTagging:Put", "a"),
+        ("ObjectTagging:Delete", "a"),
+        ("ObjectAcl:Put", "a"),
+        ("ObjectRemoved:Delete", "a"),
+        ("ObjectRemoved:Delete", "b"),
+        ("ObjectRemoved:Delete", "c"),
+    ]
     records = await_about(receiver, notified, len(expected))
     for key in "abc":
-        assert [name for name in names(records) if name[1] == key] == [name for name in expected if name[1] == key]
+        assert [name for name in names(records) if name[1] == key] == [
+            name for name in expected if name[1] == key
+        ]
     by_sequencer = sorted(records, key=lambda record: record["s3"]["object"]["sequencer"])
-    assert names(by_sequencer) == expected and len({record["s3"]["object"]["sequencer"] for record in records}) == len(expected)
+    assert names(by_sequencer) == expected and len(
+        {record["s3"]["object"]["sequencer"] for record in records}
+    ) == len(expected)
 
 
 def test_events_of_versioned_buckets_contain_the_version(alice, receiver, notified):
@@ -133,17 +193,27 @@ def test_events_of_versioned_buckets_contain_the_version(alice, receiver, notifi
     alice.delete_object(Bucket=notified, Key="a", VersionId=first)
     records = await_about(receiver, notified, 3)
     assert [(record["eventName"], record["s3"]["object"]["versionId"]) for record in records] == [
-        ("ObjectCreated:Put", first), ("ObjectRemoved:DeleteMarkerCreated", marker), ("ObjectRemoved:Delete", first)]
+        ("ObjectCreated:Put", first),
+        ("ObjectRemoved:DeleteMarkerCreated", marker),
+        ("ObjectRemoved:Delete", first),
+    ]
 
 
 def test_filters_select_events(alice, receiver, notified):
-    notify(alice, notified, queue(["s3:ObjectCreated:Put"], rules=[("prefix", "in/"), ("suffix", ".jpg")]))
+    notify(
+        alice,
+        notified,
+        queue(["s3:ObjectCreated:Put"], rules=[("prefix", "in/"), ("suffix", ".jpg")]),
+    )
     for key in ("in/a.png", "out/a.jpg", "in/b.jpg"):
         alice.put_object(Bucket=notified, Key=key, Body=b"x")
     alice.delete_object(Bucket=notified, Key="in/b.jpg")
     alice.put_object(Bucket=notified, Key="in/last.jpg", Body=b"x")
     await_about(receiver, notified, 2)
-    assert sorted(names(about(receiver, notified))) == [("ObjectCreated:Put", "in/b.jpg"), ("ObjectCreated:Put", "in/last.jpg")]
+    assert sorted(names(about(receiver, notified))) == [
+        ("ObjectCreated:Put", "in/b.jpg"),
+        ("ObjectCreated:Put", "in/last.jpg"),
+    ]
 
 
 def test_failed_writes_and_removed_configurations_send_no_events(alice, receiver, notified):
@@ -154,21 +224,44 @@ def test_failed_writes_and_removed_configurations_send_no_events(alice, receiver
     alice.put_object(Bucket=notified, Key="late", Body=b"x")
     notify(alice, notified)
     alice.put_object(Bucket=notified, Key="last", Body=b"x")
-    assert sorted(names(await_about(receiver, notified, 2))) == [("ObjectCreated:Put", "a"), ("ObjectCreated:Put", "last")]
+    assert sorted(names(await_about(receiver, notified, 2))) == [
+        ("ObjectCreated:Put", "a"),
+        ("ObjectCreated:Put", "last"),
+    ]
 
 
 def test_configurations_are_returned_unchanged_and_invalid_ones_refused(alice, notified):
-    lists = {"TopicConfigurations": [{"Id": "t", "TopicArn": arn(service="sns"), "Events": ["s3:ObjectCreated:Copy"]}],
-             "QueueConfigurations": [queue(["s3:ObjectCreated:Put"], to="other-one", name="q")],
-             "LambdaFunctionConfigurations": [{"Id": "f", "LambdaFunctionArn": arn(service="lambda"), "Events": ["s3:ObjectRemoved:*"]}]}
+    lists = {
+        "TopicConfigurations": [
+            {"Id": "t", "TopicArn": arn(service="sns"), "Events": ["s3:ObjectCreated:Copy"]}
+        ],
+        "QueueConfigurations": [queue(["s3:ObjectCreated:Put"], to="other-one", name="q")],
+        "LambdaFunctionConfigurations": [
+            {
+                "Id": "f",
+                "LambdaFunctionArn": arn(service="lambda"),
+                "Events": ["s3:ObjectRemoved:*"],
+            }
+        ],
+    }
     alice.put_bucket_notification_configuration(Bucket=notified, NotificationConfiguration=lists)
     shown = alice.get_bucket_notification_configuration(Bucket=notified)
     assert {key: value for key, value in shown.items() if key != "ResponseMetadata"} == lists
-    for unknown in (arn("nobody"), "arn:aws:sqs:us-east-1:123456789012:queue", arn() + ":x", "arn:trioxide:sqs::audit:kafka"):
+    for unknown in (
+        arn("nobody"),
+        "arn:aws:sqs:us-east-1:123456789012:queue",
+        arn() + ":x",
+        "arn:trioxide:sqs::audit:kafka",
+    ):
         with refused("InvalidArgument", 400):
             notify(alice, notified, {**queue(), "QueueArn": unknown})
     with refused("InvalidArgument", 400):
-        notify(alice, notified, queue(["s3:ObjectCreated:*"], name="one"), queue(["s3:ObjectCreated:Put"], to="other-one", name="two"))
+        notify(
+            alice,
+            notified,
+            queue(["s3:ObjectCreated:*"], name="one"),
+            queue(["s3:ObjectCreated:Put"], to="other-one", name="two"),
+        )
     with refused("InvalidArgument", 400):
         notify(alice, notified, queue(rules=[("middle", "x")]))
     with refused("InvalidArgument", 400):
@@ -182,17 +275,29 @@ def test_events_wait_for_a_receiver_that_is_down(new_server, tmp_path):
     alice = boto(server.endpoint, keys_of(ALICE))
     bucket = new_name("told")
     alice.create_bucket(Bucket=bucket)
-    notify(alice, bucket, queue(["s3:ObjectCreated:*"]), queue(["s3:ObjectRemoved:*"], to="other-one", name="gone"))
+    notify(
+        alice,
+        bucket,
+        queue(["s3:ObjectCreated:*"]),
+        queue(["s3:ObjectRemoved:*"], to="other-one", name="gone"),
+    )
     expected = [("ObjectCreated:Put", f"k{n % 5}") for n in range(20)]
     for _, key in expected:
         alice.put_object(Bucket=bucket, Key=key, Body=b"x")
     alice.delete_object(Bucket=bucket, Key="k0")
     present.await_seen([("ObjectRemoved:Delete", "k0")])
-    wait_until(lambda: state(server, "audit")["waiting"] == 21, 20, "only the events for the stopped receiver are waiting")
+    wait_until(
+        lambda: state(server, "audit")["waiting"] == 21,
+        20,
+        "only the events for the stopped receiver are waiting",
+    )
     away.start()
     wait_until(lambda: len(away.seen()) >= 20, 60, "the receiver gets the events")
     assert sorted(away.seen()) == sorted(expected) and len(away.tests()) == 1
-    assert all(sequencers == sorted(sequencers) and len(sequencers) == 4 for sequencers in away.of_each_key().values()), "the events of each key arrive in order"
+    assert all(
+        sequencers == sorted(sequencers) and len(sequencers) == 4
+        for sequencers in away.of_each_key().values()
+    ), "the events of each key arrive in order"
     wait_until(lambda: state(server, "audit")["waiting"] == 0, 20, "no event is waiting")
     away.stop(), present.stop()
 
@@ -215,8 +320,14 @@ def test_a_killed_server_loses_no_event(new_server, tmp_path):
     server.kill()
     receiver.start()
     server.start().wait_ready()
-    in_order = lambda: {key: sorted(sequencers) for key, sequencers in receiver.of_each_key().items()}
-    wait_until(lambda: [len(sequencers) for sequencers in in_order().values()] == [2] * 10, 30, "the receiver gets two events of each key")
+    in_order = lambda: {
+        key: sorted(sequencers) for key, sequencers in receiver.of_each_key().items()
+    }
+    wait_until(
+        lambda: [len(sequencers) for sequencers in in_order().values()] == [2] * 10,
+        30,
+        "the receiver gets two events of each key",
+    )
     assert receiver.of_each_key() == in_order()
     server.kill()
     receiver.stop()
@@ -277,7 +388,11 @@ def test_events_are_retried_while_the_address_is_wrong(new_server, tmp_path):
     alice.put_object(Bucket=bucket, Key="k", Body=b"x")
     # The server dead-letters an event that the receiver has refused five times, but a 404 does not
     # count as a refusal.
-    wait_until(lambda: sum(status == 404 for _, _, status in receiver.heads) > 5, 60, "the server retries the event more than five times")
+    wait_until(
+        lambda: sum(status == 404 for _, _, status in receiver.heads) > 5,
+        60,
+        "the server retries the event more than five times",
+    )
     assert state(server, "audit")["dead"] == 0
     receiver.answers = {}
     receiver.await_seen([("ObjectCreated:Put", "k")], timeout=40)
@@ -294,20 +409,37 @@ def test_refused_events_are_set_aside_and_do_not_delay_others(new_server, tmp_pa
     notify(alice, bucket, queue(["s3:ObjectCreated:*"]))
     for key in ("before", "poison", "after"):
         alice.put_object(Bucket=bucket, Key=key, Body=b"x")
-    receiver.await_seen([("ObjectCreated:Put", "before"), ("ObjectCreated:Put", "after")], timeout=60)
+    receiver.await_seen(
+        [("ObjectCreated:Put", "before"), ("ObjectCreated:Put", "after")], timeout=60
+    )
     wait_until(lambda: state(server, "audit")["waiting"] == 0, 20, "no event is waiting")
     shown = json.loads(server.admin_command("notifications").stdout)
     [dead] = shown["dead"]
-    assert (dead["destination"], dead["event"]["Records"][0]["s3"]["object"]["key"]) == ("audit", "poison")
-    assert "410" in dead["why"] and state(server, "audit") == {"name": "audit", "waiting": 0, "dead": 1, "configured": True}
+    assert (dead["destination"], dead["event"]["Records"][0]["s3"]["object"]["key"]) == (
+        "audit",
+        "poison",
+    )
+    assert "410" in dead["why"] and state(server, "audit") == {
+        "name": "audit",
+        "waiting": 0,
+        "dead": 1,
+        "configured": True,
+    }
     metrics = urllib.request.urlopen(server.admin + "/metrics").read().decode()
     assert 'om_events_dead_total{destination="audit"} 1' in metrics
     refused_as = server.admin_command("notifications", keys=keys_of(BOB), check=False)
     assert refused_as.returncode != 0 and "poison" not in refused_as.stdout
     receiver.answers = {}
-    assert json.loads(server.admin_command("notifications", "--destination", "audit", "--revive").stdout)["revived"] == 1
+    assert (
+        json.loads(
+            server.admin_command("notifications", "--destination", "audit", "--revive").stdout
+        )["revived"]
+        == 1
+    )
     receiver.await_seen([("ObjectCreated:Put", "poison")])
-    wait_until(lambda: state(server, "audit")["dead"] == 0, 20, "no event is dead-lettered any more")
+    wait_until(
+        lambda: state(server, "audit")["dead"] == 0, 20, "no event is dead-lettered any more"
+    )
     receiver.stop()
 
 
@@ -319,7 +451,11 @@ def test_events_that_wait_too_long_are_set_aside(new_server, tmp_path):
     alice.create_bucket(Bucket=bucket)
     notify(alice, bucket, queue(["s3:ObjectCreated:*"]))
     alice.put_object(Bucket=bucket, Key="k", Body=b"x")
-    wait_until(lambda: state(server, "audit")["dead"] == 2, 60, "both the test event and the real event are dead-lettered")
+    wait_until(
+        lambda: state(server, "audit")["dead"] == 2,
+        60,
+        "both the test event and the real event are dead-lettered",
+    )
     assert state(server, "audit")["waiting"] == 0
 
 
@@ -332,20 +468,42 @@ def test_lifecycle_rules_send_events(new_server, tmp_path):
     alice.create_bucket(Bucket=bucket)
     notify(alice, bucket, queue(["s3:LifecycleTransition", "s3:LifecycleExpiration:*"]))
     put = alice.put_object(Bucket=bucket, Key="k", Body=b"x" * 200_000)
-    rule = {"ID": "r", "Status": "Enabled", "Filter": {"Prefix": ""}, "Transitions": [{"Days": 1, "StorageClass": "COLD"}], "Expiration": {"Days": 3}}
-    alice.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": [rule]})
-    assert receiver.await_seen([("LifecycleTransition", "k"), ("LifecycleExpiration:Delete", "k")], timeout=60)[0][0] == "LifecycleTransition"
+    rule = {
+        "ID": "r",
+        "Status": "Enabled",
+        "Filter": {"Prefix": ""},
+        "Transitions": [{"Days": 1, "StorageClass": "COLD"}],
+        "Expiration": {"Days": 3},
+    }
+    alice.put_bucket_lifecycle_configuration(
+        Bucket=bucket, LifecycleConfiguration={"Rules": [rule]}
+    )
+    assert (
+        receiver.await_seen(
+            [("LifecycleTransition", "k"), ("LifecycleExpiration:Delete", "k")], timeout=60
+        )[0][0]
+        == "LifecycleTransition"
+    )
     moved = receiver.records()[0]
-    assert moved["lifecycleEventData"] == {"transitionEventData": {"destinationStorageClass": "COLD"}}
-    assert (moved["s3"]["object"]["size"], moved["s3"]["object"]["eTag"]) == (200_000, put["ETag"].strip('"'))
-    assert moved["userIdentity"] == {"principalId": "s3.amazonaws.com"} and moved["requestParameters"] == {"sourceIPAddress": "s3.amazonaws.com"}
+    assert moved["lifecycleEventData"] == {
+        "transitionEventData": {"destinationStorageClass": "COLD"}
+    }
+    assert (moved["s3"]["object"]["size"], moved["s3"]["object"]["eTag"]) == (
+        200_000,
+        put["ETag"].strip('"'),
+    )
+    assert moved["userIdentity"] == {"principalId": "s3.amazonaws.com"} and moved[
+        "requestParameters"
+    ] == {"sourceIPAddress": "s3.amazonaws.com"}
     receiver.stop()
 
 
 def test_redirects_are_not_followed(new_server, tmp_path):
     receiver = Receiver().start()
     receiver.answers = {"k": 302}
-    server = new_server(config=settings(tmp_path, receiver, give_up_after="1s")).start().wait_ready()
+    server = (
+        new_server(config=settings(tmp_path, receiver, give_up_after="1s")).start().wait_ready()
+    )
     alice = boto(server.endpoint, keys_of(ALICE))
     bucket = new_name("told")
     alice.create_bucket(Bucket=bucket)
@@ -356,7 +514,9 @@ def test_redirects_are_not_followed(new_server, tmp_path):
     receiver.stop()
 
 
-@pytest.mark.parametrize("url", ["ftp://hooks.example/", "file:///etc/passwd", "http://me:secret@hooks.example/"])
+@pytest.mark.parametrize(
+    "url", ["ftp://hooks.example/", "file:///etc/passwd", "http://me:secret@hooks.example/"]
+)
 def test_an_invalid_destination_prevents_the_start(new_server, url):
     server = new_server(config=f'[notifications.audit]\nurl = "{url}"\n').start()
     wait_until(lambda: not server.alive(), 30, "the server exits")

@@ -56,7 +56,9 @@ def audit(tmp_path_factory):
 @pytest.fixture(scope="module")
 def ozone(tmp_path_factory, audit):
     users = f'simple_users = {{ root = "{ROOT_KEYS[0]}", bob = "{BOB.access_key}" }}'
-    server = OzoneServer(tmp_path_factory.mktemp("ozone"), ozone=f'{users}\n[log]\naudit = "{audit}"')
+    server = OzoneServer(
+        tmp_path_factory.mktemp("ozone"), ozone=f'{users}\n[log]\naudit = "{audit}"'
+    )
     server.start().wait_ready()
     yield server
     server.stop_cleanly()
@@ -81,7 +83,9 @@ def place(om):
 
 
 @pytest.mark.parametrize("timeout", [0.01, 0.02, 0.03, 0.05, 0.1])
-def test_a_chunk_that_was_aborted_can_be_sent_again_in_a_new_block(ozone, om, store, place, timeout):
+def test_a_chunk_that_was_aborted_can_be_sent_again_in_a_new_block(
+    ozone, om, store, place, timeout
+):
     file, data = OpenFile(om, ozone.data_port, place, "file"), os.urandom(4 * MIB)
     assert (file.write(0, 0, b"first"), file.put_block(0, 5)) == (SUCCESS, SUCCESS)
     file.write(0, 5, data, timeout=timeout)
@@ -114,7 +118,9 @@ def test_a_commit_whose_response_was_lost_can_be_repeated(ozone, om, store, plac
     assert body_of(store, place, "file") == b"hello"
 
 
-def test_a_gateway_recognizes_commands_that_were_executed_before_it_started(ozone, om, store, place):
+def test_a_gateway_recognizes_commands_that_were_executed_before_it_started(
+    ozone, om, store, place
+):
     closed, lost = (OpenFile(om, ozone.data_port, place, "file") for _ in range(2))
     assert closed.write(0, 0, b"hello") == SUCCESS and closed.commit(5) == OK
     for key in ("old/file", "deleted/file", "replaced"):
@@ -122,9 +128,12 @@ def test_a_gateway_recognizes_commands_that_were_executed_before_it_started(ozon
 
     def change(om):
         bucket = {1: "s3v", 2: place}
-        return [om.call(RENAME_KEY, {1: bucket | {3: "old"}, 2: "new"})[0],
-                om.call(DELETE_KEY, {1: bucket | {3: "deleted", 17: 1}})[0],
-                om.call(DELETE_KEY, {1: bucket | {3: "replaced"}})[0]]
+        return [
+            om.call(RENAME_KEY, {1: bucket | {3: "old"}, 2: "new"})[0],
+            om.call(DELETE_KEY, {1: bucket | {3: "deleted", 17: 1}})[0],
+            om.call(DELETE_KEY, {1: bucket | {3: "replaced"}})[0],
+        ]
+
     first = Om(ozone.rpc, "root")
     assert change(first) == [OK, OK, OK]
     store.put_object(Bucket=place, Key="replaced", Body=b"y")
@@ -172,7 +181,9 @@ def test_an_unknown_command_is_refused_with_a_status(om):
 def test_responses_that_a_client_does_not_accept_take_little_memory(ozone, om, store, place):
     store.put_object(Bucket=place, Key="file", Body=os.urandom(8 * MIB))
     before = ozone.rss()
-    connections = [request_unread_chunks(om, ozone.data_port, place, "file", 4 * MIB, 60) for _ in range(4)]
+    connections = [
+        request_unread_chunks(om, ozone.data_port, place, "file", 4 * MIB, 60) for _ in range(4)
+    ]
     highest = 0
     for _ in range(50):
         highest = max(highest, ozone.rss())
@@ -222,14 +233,18 @@ def test_a_request_without_a_valid_token_is_refused(ozone, om, place):
     assert file.write(0, 0, b"hello") == SUCCESS
 
 
-@pytest.mark.parametrize("data", [
-    b"GET / HTTP/1.1\r\n\r\n",
-    b"hrpc\x08\0\0",                                # an old version
-    b"hrpc\x09\0\0\x7f\xff\xff\xff",                # a frame of 2 GiB
-    b"hrpc\x09\0\0\xff\xff\xff\xff",
-    b"hrpc\x09\0\0\0\0\0\x04\xff\xff\xff\xff",
-    b"hrpc\x09\0\xdf\0\0\0\x04\xff\xff\xff\xff",
-], ids=["http", "version", "length", "longest", "message", "message-with-login"])
+@pytest.mark.parametrize(
+    "data",
+    [
+        b"GET / HTTP/1.1\r\n\r\n",
+        b"hrpc\x08\0\0",  # an old version
+        b"hrpc\x09\0\0\x7f\xff\xff\xff",  # a frame of 2 GiB
+        b"hrpc\x09\0\0\xff\xff\xff\xff",
+        b"hrpc\x09\0\0\0\0\0\x04\xff\xff\xff\xff",
+        b"hrpc\x09\0\xdf\0\0\0\x04\xff\xff\xff\xff",
+    ],
+    ids=["http", "version", "length", "longest", "message", "message-with-login"],
+)
 def test_malformed_bytes_close_the_connection(ozone, data):
     host, port = ozone.rpc.split(":")
     with socket.create_connection((host, int(port)), timeout=20) as connection:
@@ -245,7 +260,10 @@ def test_malformed_bytes_close_the_connection(ozone, data):
 def test_a_bucket_with_a_refused_quota_is_not_created(om):
     volume = new_name("volume")
     assert om.call(CREATE_VOLUME, {1: {1: "root", 2: "root", 3: volume, 4: 10 * MIB}})[0] == OK
-    assert om.call(CREATE_BUCKET, {1: {1: volume, 2: "bucket", 4: 0, 5: 1, 15: 20 * MIB}})[0] == QUOTA_ERROR
+    assert (
+        om.call(CREATE_BUCKET, {1: {1: volume, 2: "bucket", 4: 0, 5: 1, 15: 20 * MIB}})[0]
+        == QUOTA_ERROR
+    )
     assert om.call(INFO_BUCKET, {1: volume, 2: "bucket"})[0] == BUCKET_NOT_FOUND
     assert om.call(CREATE_BUCKET, {1: {1: volume, 2: "bucket", 4: 0, 5: 1, 15: 5 * MIB}})[0] == OK
 
@@ -255,7 +273,9 @@ GDPR = {1: "gdprEnabled", 2: "true"}
 REPLICATION = {1: 4, 3: ERASURE_CODING}
 
 
-@pytest.mark.parametrize("settings", [{8: {1: "key"}}, {20: REPLICATION}, {7: GDPR}], ids=["key", "ec", "gdpr"])
+@pytest.mark.parametrize(
+    "settings", [{8: {1: "key"}}, {20: REPLICATION}, {7: GDPR}], ids=["key", "ec", "gdpr"]
+)
 def test_a_bucket_with_unsupported_storage_is_not_created(om, settings):
     name = new_name()
     bucket = {1: "s3v", 2: name, 4: 0, 5: 1}
@@ -266,7 +286,9 @@ def test_a_bucket_with_unsupported_storage_is_not_created(om, settings):
     assert om.call(CREATE_BUCKET, {1: bucket | supported})[0] == OK
 
 
-@pytest.mark.parametrize("settings", [{12: {1: "key"}}, {11: REPLICATION}, {7: GDPR}], ids=["key", "ec", "gdpr"])
+@pytest.mark.parametrize(
+    "settings", [{12: {1: "key"}}, {11: REPLICATION}, {7: GDPR}], ids=["key", "ec", "gdpr"]
+)
 def test_a_bucket_cannot_change_to_unsupported_storage(om, place, settings):
     assert om.call(SET_BUCKET_PROPERTY, {1: {1: "s3v", 2: place} | settings})[0] == NOT_SUPPORTED
 
@@ -284,11 +306,15 @@ def test_many_keys_are_deleted_with_one_log_entry(ozone, om, store):
     for key in "abcd":
         store.put_object(Bucket=bucket, Key=key, Body=b"x")
     index, _ = snapshot(ozone)
-    status, deleted = om.call(DELETE_KEYS, {1: {1: "s3v", 2: bucket, 3: ["a", "missing", "b", "c"]}})
+    status, deleted = om.call(
+        DELETE_KEYS, {1: {1: "s3v", 2: bucket, 3: ["a", "missing", "b", "c"]}}
+    )
     assert (status, decode_all(deleted[1])[3]) == (PARTIAL_DELETE, [b"missing"])
     assert [entry["Key"] for entry in store.list_objects_v2(Bucket=bucket)["Contents"]] == ["d"]
     changes = json.loads(ask(ozone, "/changes", f"after={index}&limit=100").body)["changes"]
-    deletions = [change["index"] for change in changes if change.get("delete", {}).get("type") == "key"]
+    deletions = [
+        change["index"] for change in changes if change.get("delete", {}).get("type") == "key"
+    ]
     assert len(deletions) == 3 and len(set(deletions)) == 1, changes
 
 
@@ -332,6 +358,7 @@ def test_only_administrators_see_all_services(ozone, om):
         status, found = om.call(SERVICE_LIST, {}, read=decode_all)
         assert status == OK
         return sorted(decode(service)[1] for service in found[2])
+
     # Ozone's clients treat the gateway as an OM.
     gateway, scm, datanode = 1, 2, 3
     assert kinds(om) == [gateway, gateway, scm, datanode]
@@ -340,30 +367,47 @@ def test_only_administrators_see_all_services(ozone, om):
 
 def audited(audit, *operations):
     """Returns the last lines of the audit log, which must be about these commands."""
+
     def last():
-        lines = [json.loads(line) for line in audit.read_text().splitlines()][-len(operations):]
-        return lines if [line["operation"] for line in lines] == [f"ozone:{name}" for name in operations] else None
+        lines = [json.loads(line) for line in audit.read_text().splitlines()][-len(operations) :]
+        return (
+            lines
+            if [line["operation"] for line in lines] == [f"ozone:{name}" for name in operations]
+            else None
+        )
+
     return wait_until(last, 20, "the audit log contains the commands")
 
 
 def test_the_audit_log_names_what_a_command_affects(om, place, audit):
     for command, request in [
-            (INFO_VOLUME, {1: "s3v"}), (LIST_BUCKETS, {1: "s3v"}), (SET_BUCKET_PROPERTY, {1: {1: "s3v", 2: place}}),
-            (GET_ACL, {1: {1: 2, 2: 1, 3: f"/s3v/{place}"}})]:
+        (INFO_VOLUME, {1: "s3v"}),
+        (LIST_BUCKETS, {1: "s3v"}),
+        (SET_BUCKET_PROPERTY, {1: {1: "s3v", 2: place}}),
+        (GET_ACL, {1: {1: 2, 2: 1, 3: f"/s3v/{place}"}}),
+    ]:
         assert om.call(command, request)[0] == OK
     lines = audited(audit, "InfoVolume", "ListBuckets", "SetBucketProperty", "GetAcl")
     assert [(line["bucket"], line.get("parameters")) for line in lines] == [
-        (None, {"volume": "s3v"}), (None, {"volume": "s3v"}), (f"s3v/{place}", None), (None, {"object": f"/s3v/{place}"})]
+        (None, {"volume": "s3v"}),
+        (None, {"volume": "s3v"}),
+        (f"s3v/{place}", None),
+        (None, {"object": f"/s3v/{place}"}),
+    ]
 
 
 @pytest.fixture
 def fs(ozone):
     """Runs `trioxide fs` and returns the finished process. Fails if the exit code is not `code`."""
+
     def run(*words, code=0, keys=ROOT_KEYS):
         env = environment(ozone.endpoint, keys)
-        done = subprocess.run([ozone.binary, "fs", *words], env=env, capture_output=True, text=True, timeout=60)
+        done = subprocess.run(
+            [ozone.binary, "fs", *words], env=env, capture_output=True, text=True, timeout=60
+        )
         assert done.returncode == code, done.stderr
         return done
+
     return run
 
 
@@ -371,9 +415,16 @@ def test_explain_tells_why_a_command_was_refused(ozone, fs, place, audit):
     refused = fs("ls", f"ofs://{ozone.rpc}/s3v/{place}", code=1, keys=keys_of(BOB))
     request = re.search(r"^.*PERMISSION_DENIED.*\(request (\w+)\)", refused.stderr)[1]
     (line,) = audited(audit, "GetFileStatus")
-    assert (line["request_id"], line["bucket"], line["user"], line["status"]) == (request, f"s3v/{place}", BOB.id, 403)
+    assert (line["request_id"], line["bucket"], line["user"], line["status"]) == (
+        request,
+        f"s3v/{place}",
+        BOB.id,
+        403,
+    )
     explained = json.loads(ozone.admin_command("explain", request).stdout)
-    assert explained["bucket"] == place and BOB.account in explained["caller"] and explained["why"], explained
+    assert (
+        explained["bucket"] == place and BOB.account in explained["caller"] and explained["why"]
+    ), explained
 
 
 @pytest.mark.parametrize("layout", ["directories", "flat"])
@@ -403,7 +454,10 @@ def test_trioxide_fs_copies_renames_and_deletes_files(ozone, om, store, fs, tmp_
         fs("mv", f"{root}/other", taken, code=1)
     fs("mv", f"{root}/archive", f"{root}/archive/new/itself", code=1)
     found = json.loads(fs("ls", "--json", f"{root}/archive").stdout)
-    assert [(entry["path"], entry["type"]) for entry in found] == [("archive/file", "file"), ("archive/new", "directory")]
+    assert [(entry["path"], entry["type"]) for entry in found] == [
+        ("archive/file", "file"),
+        ("archive/new", "directory"),
+    ]
     fs("rm", f"{root}/archive", code=1)
     fs("rm", f"{root}/archive/new")
     fs("rm", "--recursive", f"{root}/archive")
@@ -416,11 +470,16 @@ def test_trioxide_fs_renames_and_deletes_large_directories_in_flat_buckets(ozone
     bucket, keys = new_name(), [f"old/{number:04}" for number in range(1_001)]
     store.create_bucket(Bucket=bucket)
     with ThreadPoolExecutor(16) as pool:
-        list(pool.map(lambda key: store.put_object(Bucket=bucket, Key=key, Body=b"x"), ["older", *keys]))
+        list(
+            pool.map(
+                lambda key: store.put_object(Bucket=bucket, Key=key, Body=b"x"), ["older", *keys]
+            )
+        )
 
     def listed():
         pages = store.get_paginator("list_objects_v2").paginate(Bucket=bucket)
         return [entry["Key"] for page in pages for entry in page["Contents"]]
+
     root = f"ofs://{ozone.rpc}/s3v/{bucket}"
     fs("mv", f"{root}/old", f"{root}/new")
     assert listed() == [*(key.replace("old", "new") for key in keys), "older"]
@@ -435,8 +494,12 @@ def test_trioxide_fs_finishes_an_interrupted_move(ozone, store, fs, target, path
     for key in ("archive/", "old/a", "old/b", "old/c"):
         store.put_object(Bucket=bucket, Key=key, Body=b"")
     # The policy stops the move at the second file.
-    everything = {"Effect": "Allow", "Principal": {"AWS": BOB.account}, "Action": "s3:*",
-                  "Resource": [f"arn:aws:s3:::{bucket}", f"arn:aws:s3:::{bucket}/*"]}
+    everything = {
+        "Effect": "Allow",
+        "Principal": {"AWS": BOB.account},
+        "Action": "s3:*",
+        "Resource": [f"arn:aws:s3:::{bucket}", f"arn:aws:s3:::{bucket}/*"],
+    }
     stop = everything | {"Effect": "Deny", "Resource": f"arn:aws:s3:::{bucket}/old/b"}
     store.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": [everything, stop]}))
     move = "mv", *(f"ofs://{ozone.rpc}/s3v/{bucket}/{name}" for name in ("old", target))
@@ -466,7 +529,12 @@ def test_trioxide_fs_finds_clusters_by_name_and_uses_the_next_gateway(ozone, om,
         config, file, bucket = tmp_path / "clusters.toml", tmp_path / "file", new_name()
         # The first gateway of `one` does not respond.
         clusters = {"one": [f"127.0.0.1:{free_port()}", ozone.rpc], "two": [other.rpc]}
-        config.write_text("".join(f"[ozone.clusters.{name}]\noms = {json.dumps(oms)}\n" for name, oms in clusters.items()))
+        config.write_text(
+            "".join(
+                f"[ozone.clusters.{name}]\noms = {json.dumps(oms)}\n"
+                for name, oms in clusters.items()
+            )
+        )
         run = lambda *words: fs("--config", config, *words).stdout  # noqa: E731
         assert om.call(CREATE_BUCKET, {1: {1: "s3v", 2: bucket, 4: 0, 5: 1}})[0] == OK
         boto(other.endpoint, ROOT_KEYS).create_bucket(Bucket=bucket)
@@ -486,6 +554,11 @@ def test_a_token_file_that_others_can_read_becomes_private(ozone, tmp_path):
     path = tmp_path / "token"
     path.write_text("old")
     path.chmod(0o644)
-    subprocess.run([ozone.binary, "admin", "ozone-token", "--om", ozone.rpc, "--output", path],
-                   env=environment(ozone.endpoint, ROOT_KEYS), check=True, capture_output=True, timeout=60)
+    subprocess.run(
+        [ozone.binary, "admin", "ozone-token", "--om", ozone.rpc, "--output", path],
+        env=environment(ozone.endpoint, ROOT_KEYS),
+        check=True,
+        capture_output=True,
+        timeout=60,
+    )
     assert path.stat().st_mode & 0o777 == 0o600

@@ -86,7 +86,9 @@ def test_versions_and_parts_count(server, s3, bucket):
     assert used(server, target) == (30, 2)
     upload = s3.create_multipart_upload(Bucket=bucket, Key="big")["UploadId"]
     for number in (1, 2):
-        s3.upload_part(Bucket=bucket, Key="big", UploadId=upload, PartNumber=number, Body=b"x" * 100)
+        s3.upload_part(
+            Bucket=bucket, Key="big", UploadId=upload, PartNumber=number, Body=b"x" * 100
+        )
     assert used(server, target) == (230, 2)
     quota(server, target, "--bytes", "300")
     with refused("QuotaExceeded", 403):
@@ -118,16 +120,28 @@ def test_the_buckets_of_a_volume_share_its_quota(server, tenant):
 
 def test_administrators_manage_volumes(server):
     name = new_name("volume")
-    made = json.loads(server.admin_command("volume", "create", name, "--owner", ALICE.id, "--objects", "5").stdout)
-    assert (made["id"], made["owner"], made["quota"]) == (name, ALICE.id, {"bytes": None, "objects": 5})
+    made = json.loads(
+        server.admin_command("volume", "create", name, "--owner", ALICE.id, "--objects", "5").stdout
+    )
+    assert (made["id"], made["owner"], made["quota"]) == (
+        name,
+        ALICE.id,
+        {"bytes": None, "objects": 5},
+    )
     assert made["usage"] == {"bytes": 0, "objects": 0}
     assert "EntityAlreadyExists" in complaint(server, "volume", "create", name)
     listed = json.loads(server.admin_command("volume", "list").stdout)
     assert {"s3v", name} <= {volume["id"] for volume in listed}
     # The owner sees the volume, but cannot change it.
-    seen = json.loads(server.admin_command("volume", "list", "--owner", ALICE.id, keys=keys_of(ALICE)).stdout)
+    seen = json.loads(
+        server.admin_command("volume", "list", "--owner", ALICE.id, keys=keys_of(ALICE)).stdout
+    )
     assert name in [volume["id"] for volume in seen]
-    for words in (["volume", "delete", name], ["volume", "create", new_name("volume")], ["quota", "set", name, "--bytes", "1"]):
+    for words in (
+        ["volume", "delete", name],
+        ["volume", "create", new_name("volume")],
+        ["quota", "set", name, "--bytes", "1"],
+    ):
         assert "AccessDenied" in complaint(server, *words, keys=keys_of(ALICE)), words
     assert "InvalidArgument" in complaint(server, "volume", "delete", "s3v")
     server.admin_command("volume", "delete", name)
@@ -139,6 +153,8 @@ def test_a_volume_with_a_bucket_or_an_account_cannot_be_deleted(server, tenant):
     client.create_bucket(Bucket="data")
     assert "DeleteConflict" in complaint(server, "volume", "delete", volume)
     client.delete_bucket(Bucket="data")
-    assert "the volume is still assigned to accounts" in complaint(server, "volume", "delete", volume)
+    assert "the volume is still assigned to accounts" in complaint(
+        server, "volume", "delete", volume
+    )
     server.admin_command("account", "delete", volume)
     assert "NoSuchEntity" in complaint(server, "volume", "info", volume)

@@ -31,6 +31,7 @@ def in_parallel(*turns, seconds=2):
                 turn()
         except Exception as error:
             raised.append(error)
+
     threads = [threading.Thread(target=again, args=(turn,)) for turn in turns]
     for thread in threads:
         thread.start()
@@ -57,11 +58,16 @@ def copies(bobs):
     upload = bobs.create_multipart_upload(Bucket=own, Key="parts")["UploadId"]
 
     def whole(bucket, key):
-        return bobs.copy_object(Bucket=own, Key="whole", CopySource=f"{bucket}/{key}")["CopyObjectResult"]["ETag"]
+        return bobs.copy_object(Bucket=own, Key="whole", CopySource=f"{bucket}/{key}")[
+            "CopyObjectResult"
+        ]["ETag"]
 
     def part(bucket, key):
-        answer = bobs.upload_part_copy(Bucket=own, Key="parts", UploadId=upload, PartNumber=1, CopySource=f"{bucket}/{key}")
+        answer = bobs.upload_part_copy(
+            Bucket=own, Key="parts", UploadId=upload, PartNumber=1, CopySource=f"{bucket}/{key}"
+        )
         return answer["CopyPartResult"]["ETag"]
+
     return {"whole": whole, "part": part}
 
 
@@ -77,18 +83,27 @@ def test_a_copy_contains_the_object_that_was_authorized(bobs, s3, bucket, copies
             s3.put_object(Bucket=bucket, Key="k", Body=b"private")
         else:
             s3.put_object(Bucket=bucket, Key="k", Body=b"for all", ACL="public-read")
+
     taken = set()
-    in_parallel(write, *[lambda: taken.add(answer_or_none(lambda: copies[way](bucket, "k")))] * 3, seconds=3)
+    in_parallel(
+        write, *[lambda: taken.add(answer_or_none(lambda: copies[way](bucket, "k")))] * 3, seconds=3
+    )
     assert private not in taken and len(taken) == 2, taken
 
 
 @pytest.mark.parametrize("way", ["whole", "part"])
-def test_a_user_without_read_permission_cannot_copy_an_object_that_appears(bobs, s3, bucket, copies, way):
+def test_a_user_without_read_permission_cannot_copy_an_object_that_appears(
+    bobs, s3, bucket, copies, way
+):
     """A user who may list the bucket can see that a key is missing.
 
     If the object is created a moment later, the user must not be able to copy it.
     """
-    set_policy(s3, bucket, statement(bucket, "s3:ListBucket", principal={"AWS": BOB.id}, resource=arn(bucket)))
+    set_policy(
+        s3,
+        bucket,
+        statement(bucket, "s3:ListBucket", principal={"AWS": BOB.id}, resource=arn(bucket)),
+    )
     turn = iter(range(10**9))
 
     def write():
@@ -96,6 +111,7 @@ def test_a_user_without_read_permission_cannot_copy_an_object_that_appears(bobs,
             s3.put_object(Bucket=bucket, Key="k", Body=b"private")
         else:
             s3.delete_object(Bucket=bucket, Key="k")
+
     taken = set()
     in_parallel(write, lambda: taken.add(answer_or_none(lambda: copies[way](bucket, "k"))))
     assert taken == {None}, taken
@@ -116,7 +132,9 @@ def test_an_acl_is_set_on_the_object_that_was_authorized(server, s3, bucket):
                 request.set("host", server.endpoint.removeprefix("http://"))
             connection.send(request.to_bytes())
             return connection.read_response(method)
+
         return ask
+
     hers = asking(ALICE)
 
     def write():
@@ -131,7 +149,9 @@ def test_an_acl_is_set_on_the_object_that_was_authorized(server, s3, bucket):
         def open_and_read():
             if his("PUT", [("x-amz-acl", "public-read")], query="acl").status == 200:
                 opened.add(anybody_s("GET").body)
+
         return open_and_read
+
     in_parallel(write, opener(), opener(), seconds=4)
     assert b"private" not in opened
 
@@ -139,19 +159,37 @@ def test_an_acl_is_set_on_the_object_that_was_authorized(server, s3, bucket):
 def test_a_user_without_read_permission_cannot_rename_an_object_that_appears(server, s3, bucket):
     iam, name = boto(server.endpoint, keys_of(ALICE), service="iam"), new_name("user")
     iam.create_user(UserName=name)
-    iam.put_user_policy(UserName=name, PolicyName="p", PolicyDocument=json.dumps({"Version": "2012-10-17", "Statement": [
-        {"Effect": "Allow", "Action": ["s3:PutObject", "s3:DeleteObject", "s3:ListBucket"], "Resource": [arn(bucket), arn(bucket, "*")]}]}))
+    iam.put_user_policy(
+        UserName=name,
+        PolicyName="p",
+        PolicyDocument=json.dumps(
+            {
+                "Version": "2012-10-17",
+                "Statement": [
+                    {
+                        "Effect": "Allow",
+                        "Action": ["s3:PutObject", "s3:DeleteObject", "s3:ListBucket"],
+                        "Resource": [arn(bucket), arn(bucket, "*")],
+                    }
+                ],
+            }
+        ),
+    )
     pair = iam.create_access_key(UserName=name)["AccessKey"]
     signer = Signer(pair["AccessKeyId"], pair["SecretAccessKey"])
 
     def write():
         s3.put_object(Bucket=bucket, Key="closed/k", Body=b"private")
         s3.delete_object(Bucket=bucket, Key="closed/k")
+
     answers = set()
 
     def rename():
-        request = Request("PUT", path_of(bucket, "open/k"), "renameObject", [("x-amz-rename-source", "closed/k")])
+        request = Request(
+            "PUT", path_of(bucket, "open/k"), "renameObject", [("x-amz-rename-source", "closed/k")]
+        )
         answers.add(exchange(server.endpoint, signer.sign(request, server.endpoint)).status)
+
     in_parallel(write, rename, rename)
     assert answers == {403, 404}, answers
 
@@ -161,9 +199,23 @@ def test_tags_are_set_on_the_object_that_was_authorized(server, s3, bucket):
     other objects."""
     iam, name = boto(server.endpoint, keys_of(ALICE), service="iam"), new_name("user")
     iam.create_user(UserName=name)
-    iam.put_user_policy(UserName=name, PolicyName="p", PolicyDocument=json.dumps({"Version": "2012-10-17", "Statement": [
-        {"Effect": "Allow", "Action": ["s3:PutObjectTagging", "s3:GetObject"], "Resource": arn(bucket, "*"),
-         "Condition": {"StringEquals": {"s3:ExistingObjectTag/class": "open"}}}]}))
+    iam.put_user_policy(
+        UserName=name,
+        PolicyName="p",
+        PolicyDocument=json.dumps(
+            {
+                "Version": "2012-10-17",
+                "Statement": [
+                    {
+                        "Effect": "Allow",
+                        "Action": ["s3:PutObjectTagging", "s3:GetObject"],
+                        "Resource": arn(bucket, "*"),
+                        "Condition": {"StringEquals": {"s3:ExistingObjectTag/class": "open"}},
+                    }
+                ],
+            }
+        ),
+    )
     pair = iam.create_access_key(UserName=name)["AccessKey"]
     client = boto(server.endpoint, (pair["AccessKeyId"], pair["SecretAccessKey"]))
     turn, read = iter(range(10**9)), set()
@@ -173,7 +225,15 @@ def test_tags_are_set_on_the_object_that_was_authorized(server, s3, bucket):
         s3.put_object(Bucket=bucket, Key="k", Body=word.encode(), Tagging=f"class={word}")
 
     def tag_and_read():
-        if answer_or_none(lambda: client.put_object_tagging(Bucket=bucket, Key="k", Tagging={"TagSet": [{"Key": "class", "Value": "open"}]})) is not None:
+        if (
+            answer_or_none(
+                lambda: client.put_object_tagging(
+                    Bucket=bucket, Key="k", Tagging={"TagSet": [{"Key": "class", "Value": "open"}]}
+                )
+            )
+            is not None
+        ):
             read.add(answer_or_none(lambda: body_of(client, bucket, "k")))
+
     in_parallel(write, tag_and_read, tag_and_read, seconds=3)
     assert b"closed" not in read, read

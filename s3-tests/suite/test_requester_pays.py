@@ -23,8 +23,22 @@ def paid(s3):
     """One of Alice's buckets, with Requester Pays and full access for everyone."""
     name = new_name("paid")
     s3.create_bucket(Bucket=name)
-    s3.put_bucket_policy(Bucket=name, Policy=json.dumps({"Version": "2012-10-17", "Statement": [{
-        "Effect": "Allow", "Principal": "*", "Action": "s3:*", "Resource": [f"arn:aws:s3:::{name}", f"arn:aws:s3:::{name}/*"]}]}))
+    s3.put_bucket_policy(
+        Bucket=name,
+        Policy=json.dumps(
+            {
+                "Version": "2012-10-17",
+                "Statement": [
+                    {
+                        "Effect": "Allow",
+                        "Principal": "*",
+                        "Action": "s3:*",
+                        "Resource": [f"arn:aws:s3:::{name}", f"arn:aws:s3:::{name}/*"],
+                    }
+                ],
+            }
+        ),
+    )
     s3.put_object(Bucket=name, Key="k", Body=b"x" * 100)
     s3.put_bucket_request_payment(Bucket=name, RequestPaymentConfiguration={"Payer": "Requester"})
     return name
@@ -38,25 +52,49 @@ def operations(client, bucket, own):
         lambda more: client.get_object(Bucket=bucket, Key="k", **more),
         lambda more: client.get_object(Bucket=bucket, Key="k", Range="bytes=0-1", **more),
         lambda more: client.head_object(Bucket=bucket, Key="k", **more),
-        lambda more: client.get_object_attributes(Bucket=bucket, Key="k", ObjectAttributes=["ETag"], **more),
+        lambda more: client.get_object_attributes(
+            Bucket=bucket, Key="k", ObjectAttributes=["ETag"], **more
+        ),
         lambda more: client.get_object_tagging(Bucket=bucket, Key="k", **more),
         lambda more: client.list_objects(Bucket=bucket, **more),
         lambda more: client.list_objects_v2(Bucket=bucket, **more),
         lambda more: client.list_object_versions(Bucket=bucket, **more),
         lambda more: client.put_object(Bucket=bucket, Key="new", Body=b"y", **more),
-        lambda more: client.copy_object(Bucket=bucket, Key="copy", CopySource={"Bucket": bucket, "Key": "k"}, **more),
-        lambda more: client.copy_object(Bucket=own, Key="copy", CopySource={"Bucket": bucket, "Key": "k"}, **more),
-        lambda more: upload.update(client.create_multipart_upload(Bucket=bucket, Key="parts", **more)) or upload,
-        lambda more: client.upload_part(Bucket=bucket, Key="parts", UploadId=upload.get("UploadId", "none"), PartNumber=1, Body=b"z", **more),
-        lambda more: client.list_parts(Bucket=bucket, Key="parts", UploadId=upload.get("UploadId", "none"), **more),
-        lambda more: client.abort_multipart_upload(Bucket=bucket, Key="parts", UploadId=upload.get("UploadId", "none"), **more),
-        lambda more: client.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": "copy"}]}, **more),
+        lambda more: client.copy_object(
+            Bucket=bucket, Key="copy", CopySource={"Bucket": bucket, "Key": "k"}, **more
+        ),
+        lambda more: client.copy_object(
+            Bucket=own, Key="copy", CopySource={"Bucket": bucket, "Key": "k"}, **more
+        ),
+        lambda more: (
+            upload.update(client.create_multipart_upload(Bucket=bucket, Key="parts", **more))
+            or upload
+        ),
+        lambda more: client.upload_part(
+            Bucket=bucket,
+            Key="parts",
+            UploadId=upload.get("UploadId", "none"),
+            PartNumber=1,
+            Body=b"z",
+            **more,
+        ),
+        lambda more: client.list_parts(
+            Bucket=bucket, Key="parts", UploadId=upload.get("UploadId", "none"), **more
+        ),
+        lambda more: client.abort_multipart_upload(
+            Bucket=bucket, Key="parts", UploadId=upload.get("UploadId", "none"), **more
+        ),
+        lambda more: client.delete_objects(
+            Bucket=bucket, Delete={"Objects": [{"Key": "copy"}]}, **more
+        ),
         lambda more: client.delete_object(Bucket=bucket, Key="new", **more),
     ]
 
 
 def charged(answer):
-    return answer.get("RequestCharged") or answer["ResponseMetadata"]["HTTPHeaders"].get("x-amz-request-charged")
+    return answer.get("RequestCharged") or answer["ResponseMetadata"]["HTTPHeaders"].get(
+        "x-amz-request-charged"
+    )
 
 
 def test_other_users_must_pay_for_every_operation(bobs, paid):
@@ -82,7 +120,9 @@ def test_the_owner_pays_for_their_own_requests_and_is_charged_nothing(s3, paid):
 def test_anonymous_users_cannot_pay(server, paid):
     for headers in ({}, {"x-amz-request-payer": "requester"}):
         with pytest.raises(urllib.error.HTTPError) as caught:
-            urllib.request.urlopen(urllib.request.Request(f"{server.endpoint}/{paid}/k", headers=headers))
+            urllib.request.urlopen(
+                urllib.request.Request(f"{server.endpoint}/{paid}/k", headers=headers)
+            )
         assert caught.value.code == 403
 
 
@@ -98,11 +138,17 @@ def test_a_presigned_url_must_also_declare_the_payer(server, paid):
         urllib.request.urlopen(silent)
     assert caught.value.code == 403
     url = bobs.generate_presigned_url("get_object", Params={"Bucket": paid, "Key": "k", **PAYS})
-    with urllib.request.urlopen(urllib.request.Request(url, headers={"x-amz-request-payer": "requester"})) as answer:
+    with urllib.request.urlopen(
+        urllib.request.Request(url, headers={"x-amz-request-payer": "requester"})
+    ) as answer:
         assert (answer.read(), answer.headers["x-amz-request-charged"]) == (b"x" * 100, "requester")
     in_query = Request("GET", path_of(paid, "k"), "x-amz-request-payer=requester")
-    answer = exchange(server.endpoint, Signer(BOB.access_key, BOB.secret_key).presign(in_query, server.endpoint))
-    assert (answer.status, answer.header("x-amz-request-charged")) == (200, "requester"), str(answer)
+    answer = exchange(
+        server.endpoint, Signer(BOB.access_key, BOB.secret_key).presign(in_query, server.endpoint)
+    )
+    assert (answer.status, answer.header("x-amz-request-charged")) == (200, "requester"), str(
+        answer
+    )
 
 
 def test_changes_apply_immediately(s3, bobs, paid):

@@ -21,7 +21,9 @@ RSS_BOUND = 300 << 20
 
 
 def many(count_few, count_many):
-    return pytest.mark.parametrize("count", [count_few, pytest.param(count_many, marks=pytest.mark.long)])
+    return pytest.mark.parametrize(
+        "count", [count_few, pytest.param(count_many, marks=pytest.mark.long)]
+    )
 
 
 @pytest.fixture
@@ -54,8 +56,13 @@ def slowest_and_first(pages):
 def test_a_bucket_can_have_many_keys(small_server, count):
     server, s3 = small_server
     s3.create_bucket(Bucket="bucket")
-    in_parallel(lambda n: s3.put_object(Bucket="bucket", Key=f"{n % 100:02}/{n:07}", Body=b"x"), range(count))
-    ratio, entries = slowest_and_first(s3.get_paginator("list_objects_v2").paginate(Bucket="bucket"))
+    in_parallel(
+        lambda n: s3.put_object(Bucket="bucket", Key=f"{n % 100:02}/{n:07}", Body=b"x"),
+        range(count),
+    )
+    ratio, entries = slowest_and_first(
+        s3.get_paginator("list_objects_v2").paginate(Bucket="bucket")
+    )
     assert entries == count
     assert ratio < 20, "the slowest page takes too long for its number of entries"
     page = s3.list_objects_v2(Bucket="bucket", Delimiter="/")
@@ -74,9 +81,15 @@ def test_a_key_can_have_many_versions(small_server, count):
     in_parallel(lambda n: s3.put_object(Bucket="bucket", Key="key", Body=b"x"), range(count))
     # Old versions must not slow down the listing of objects.
     begun = time.monotonic()
-    assert [entry["Key"] for entry in s3.list_objects_v2(Bucket="bucket")["Contents"]] == ["before", "key", "z-after"]
+    assert [entry["Key"] for entry in s3.list_objects_v2(Bucket="bucket")["Contents"]] == [
+        "before",
+        "key",
+        "z-after",
+    ]
     assert time.monotonic() - begun < 2
-    ratio, entries = slowest_and_first(s3.get_paginator("list_object_versions").paginate(Bucket="bucket"))
+    ratio, entries = slowest_and_first(
+        s3.get_paginator("list_object_versions").paginate(Bucket="bucket")
+    )
     assert entries == count + 2
     assert ratio < 20, "the slowest page takes too long for its number of entries"
     assert server.rss() < RSS_BOUND
@@ -92,22 +105,37 @@ def test_an_object_can_have_many_parts(small_server, count):
     etags = {}
 
     def copy(number):
-        part = s3.upload_part_copy(Bucket="bucket", Key="large", UploadId=upload, PartNumber=number, CopySource="bucket/source")
+        part = s3.upload_part_copy(
+            Bucket="bucket",
+            Key="large",
+            UploadId=upload,
+            PartNumber=number,
+            CopySource="bucket/source",
+        )
         etags[number] = part["CopyPartResult"]["ETag"]
+
     in_parallel(copy, range(1, count + 1))
     parts = [{"PartNumber": number, "ETag": etags[number]} for number in sorted(etags)]
-    done = s3.complete_multipart_upload(Bucket="bucket", Key="large", UploadId=upload, MultipartUpload={"Parts": parts})
+    done = s3.complete_multipart_upload(
+        Bucket="bucket", Key="large", UploadId=upload, MultipartUpload={"Parts": parts}
+    )
     assert done["ETag"].endswith(f'-{count}"')
     assert s3.head_object(Bucket="bucket", Key="large")["ContentLength"] == count * (5 << 20)
     last = s3.get_object(Bucket="bucket", Key="large", PartNumber=count)["Body"].read()
     assert last == body_of(s3, "bucket", "source")
-    across = s3.get_object(Bucket="bucket", Key="large", Range=f"bytes={(5 << 20) - 3}-{(5 << 20) + 2}")["Body"].read()
+    across = s3.get_object(
+        Bucket="bucket", Key="large", Range=f"bytes={(5 << 20) - 3}-{(5 << 20) + 2}"
+    )["Body"].read()
     assert across == last[-3:] + last[:3]
     assert server.rss() < RSS_BOUND
 
 
-@pytest.mark.parametrize("size", [96 << 20, pytest.param(3 << 30, marks=pytest.mark.long)], ids=["96MiB", "3GiB"])
-@pytest.mark.parametrize("flags", [(), ("--checksum-algorithm", "CRC64NVME")], ids=["default", "crc64nvme"])
+@pytest.mark.parametrize(
+    "size", [96 << 20, pytest.param(3 << 30, marks=pytest.mark.long)], ids=["96MiB", "3GiB"]
+)
+@pytest.mark.parametrize(
+    "flags", [(), ("--checksum-algorithm", "CRC64NVME")], ids=["default", "crc64nvme"]
+)
 @pytest.mark.timeout(1800)
 def test_aws_cli_continues_an_upload_after_the_server_was_killed(new_server, tmp_path, size, flags):
     """The upload uses aws-cli's default settings, except for a bandwidth limit that gives the test
@@ -122,17 +150,38 @@ def test_aws_cli_continues_an_upload_after_the_server_was_killed(new_server, tmp
             file.write(os.urandom(8 << 20))
     settings = tmp_path / "config"
     settings.write_text("[default]\ns3 =\n  max_bandwidth = 40MB/s\n")
-    env = {**environment(server.endpoint, keys_of(ALICE)), "HOME": str(tmp_path), "AWS_MAX_ATTEMPTS": "10", "AWS_RETRY_MODE": "standard"}
+    env = {
+        **environment(server.endpoint, keys_of(ALICE)),
+        "HOME": str(tmp_path),
+        "AWS_MAX_ATTEMPTS": "10",
+        "AWS_RETRY_MODE": "standard",
+    }
 
     def aws(*words):
         words = ["aws", "s3", "cp", "--no-progress", *map(str, words)]
-        return subprocess.Popen(words, env={**env, "AWS_CONFIG_FILE": str(settings)}, cwd=tmp_path, stderr=subprocess.PIPE, text=True)
+        return subprocess.Popen(
+            words,
+            env={**env, "AWS_CONFIG_FILE": str(settings)},
+            cwd=tmp_path,
+            stderr=subprocess.PIPE,
+            text=True,
+        )
+
     upload = aws(large, "s3://bucket/large", *flags)
     is_killed = threading.Event()
 
     def parts_there():
         uploads = s3.list_multipart_uploads(Bucket="bucket").get("Uploads", [])
-        return len(s3.list_parts(Bucket="bucket", Key="large", UploadId=uploads[0]["UploadId"]).get("Parts", [])) if uploads else 0
+        return (
+            len(
+                s3.list_parts(Bucket="bucket", Key="large", UploadId=uploads[0]["UploadId"]).get(
+                    "Parts", []
+                )
+            )
+            if uploads
+            else 0
+        )
+
     while upload.poll() is None:
         if parts_there() >= 1:
             server.kill()

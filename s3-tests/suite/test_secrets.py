@@ -63,7 +63,9 @@ def test_a_rotated_key_works_alongside_the_old_one(users):
     ended(users, old)
     works(users, new)
     failed(ask(users, new, "DELETE", "/secret", f"access_key={old[0]}"), 404, "NoSuchEntity")
-    failed(ask(users, new, "DELETE", "/secret", f"access_key={ALICE.access_key}"), 404, "NoSuchEntity")
+    failed(
+        ask(users, new, "DELETE", "/secret", f"access_key={ALICE.access_key}"), 404, "NoSuchEntity"
+    )
     # A rotation also works if the user has no key.
     assert ask(users, new, "DELETE", "/secret").status == 200
     works(users, made(ask(users, ROOT_KEYS, "PUT", f"/secret/{BOB.id}", "rotate")))
@@ -80,7 +82,15 @@ def test_an_administrator_can_import_a_key(users, as_form):
     failed(import_key(users, ROOT_KEYS, BOB.id, GIVEN), 409, "EntityAlreadyExists")
     if as_form:
         body = urlencode({"access_key": GIVEN[0], "secret_key": GIVEN[1]}).encode()
-        answer = ask(users, ROOT_KEYS, "PUT", f"/secret/{BOB.id}", "rotate", body, [("content-type", "application/x-www-form-urlencoded")])
+        answer = ask(
+            users,
+            ROOT_KEYS,
+            "PUT",
+            f"/secret/{BOB.id}",
+            "rotate",
+            body,
+            [("content-type", "application/x-www-form-urlencoded")],
+        )
     else:
         answer = import_key(users, ROOT_KEYS, BOB.id, GIVEN, "rotate")
     assert answer.status == 200, str(answer)
@@ -95,27 +105,41 @@ def test_an_administrator_can_import_a_key(users, as_form):
 
 
 def test_only_administrators_can_import_keys(users):
-    for keys, path in ((keys_of(BOB), f"/secret/{BOB.id}"), (keys_of(BOB), "/secret"), (keys_of(BOB), f"/secret/{ALICE.id}")):
+    for keys, path in (
+        (keys_of(BOB), f"/secret/{BOB.id}"),
+        (keys_of(BOB), "/secret"),
+        (keys_of(BOB), f"/secret/{ALICE.id}"),
+    ):
         body = json.dumps({"access_key": GIVEN[0], "secret_key": GIVEN[1]}).encode()
         failed(ask(users, keys, "PUT", path, "rotate", body, JSON), 403, "AccessDenied")
     # IAM users of the account cannot create keys for its root user.
     iam = boto(users.endpoint, keys_of(BOB), service="iam")
     iam.create_user(UserName="carol")
-    iam.attach_user_policy(UserName="carol", PolicyArn="arn:aws:iam::aws:policy/AdministratorAccess")
+    iam.attach_user_policy(
+        UserName="carol", PolicyArn="arn:aws:iam::aws:policy/AdministratorAccess"
+    )
     pair = iam.create_access_key(UserName="carol")["AccessKey"]
-    failed(ask(users, (pair["AccessKeyId"], pair["SecretAccessKey"]), "PUT", "/secret", "rotate"), 403, "AccessDenied")
+    failed(
+        ask(users, (pair["AccessKeyId"], pair["SecretAccessKey"]), "PUT", "/secret", "rotate"),
+        403,
+        "AccessDenied",
+    )
     ended(users, GIVEN)
 
 
-@pytest.mark.parametrize("pair, status, code", [
-    ((ALICE.access_key, GIVEN[1]), 409, "EntityAlreadyExists"),
-    (("SHORT", GIVEN[1]), 400, "InvalidArgument"),
-    (("AKID/WITH,SIGNS=0001", GIVEN[1]), 400, "InvalidArgument"),
-    ((GIVEN[0], "short-secret"), 400, "InvalidArgument"),
-    ((GIVEN[0], "ab" * 20), 400, "InvalidArgument"),
-    ((GIVEN[0], "x" * 300), 400, "InvalidArgument"),
-    ((GIVEN[0], f"{GIVEN[0]}-and-some-more-letters"), 400, "InvalidArgument"),
-], ids=["taken", "short id", "signs", "short", "few letters", "long", "holds the id"])
+@pytest.mark.parametrize(
+    "pair, status, code",
+    [
+        ((ALICE.access_key, GIVEN[1]), 409, "EntityAlreadyExists"),
+        (("SHORT", GIVEN[1]), 400, "InvalidArgument"),
+        (("AKID/WITH,SIGNS=0001", GIVEN[1]), 400, "InvalidArgument"),
+        ((GIVEN[0], "short-secret"), 400, "InvalidArgument"),
+        ((GIVEN[0], "ab" * 20), 400, "InvalidArgument"),
+        ((GIVEN[0], "x" * 300), 400, "InvalidArgument"),
+        ((GIVEN[0], f"{GIVEN[0]}-and-some-more-letters"), 400, "InvalidArgument"),
+    ],
+    ids=["taken", "short id", "signs", "short", "few letters", "long", "holds the id"],
+)
 def test_weak_and_existing_keys_are_refused_without_repeating_the_secret(users, pair, status, code):
     answer = import_key(users, ROOT_KEYS, BOB.id, pair, "rotate")
     failed(answer, status, code)
@@ -124,27 +148,53 @@ def test_weak_and_existing_keys_are_refused_without_repeating_the_secret(users, 
     works(users, keys_of(BOB))
 
 
-@pytest.mark.parametrize("body, headers", [
-    (b"{}", JSON), (b"{", JSON), (b'{"access_key": 1, "secret_key": 2}', JSON), (b'{"access_key": "a"}', JSON), (b"[]", JSON),
-    (b'{"access_key": "A", "secret_key": "b", "user": "alice"}', JSON), (b"access_key=A&secret_key=b&access_key=C", [("content-type", "application/x-www-form-urlencoded")]),
-    (b"access_key=A&secret_key=b", []), (b"<x/>", [("content-type", "application/xml")]),
-])
+@pytest.mark.parametrize(
+    "body, headers",
+    [
+        (b"{}", JSON),
+        (b"{", JSON),
+        (b'{"access_key": 1, "secret_key": 2}', JSON),
+        (b'{"access_key": "a"}', JSON),
+        (b"[]", JSON),
+        (b'{"access_key": "A", "secret_key": "b", "user": "alice"}', JSON),
+        (
+            b"access_key=A&secret_key=b&access_key=C",
+            [("content-type", "application/x-www-form-urlencoded")],
+        ),
+        (b"access_key=A&secret_key=b", []),
+        (b"<x/>", [("content-type", "application/xml")]),
+    ],
+)
 def test_an_invalid_body_creates_no_key(users, body, headers):
     assert ask(users, ROOT_KEYS, "DELETE", f"/secret/{BOB.id}").status == 200
-    failed(ask(users, ROOT_KEYS, "PUT", f"/secret/{BOB.id}", body=body, headers=headers), 400, "InvalidArgument")
+    failed(
+        ask(users, ROOT_KEYS, "PUT", f"/secret/{BOB.id}", body=body, headers=headers),
+        400,
+        "InvalidArgument",
+    )
     failed(ask(users, ROOT_KEYS, "DELETE", f"/secret/{BOB.id}"), 404, "NoSuchEntity")
 
 
 def test_an_unsigned_body_is_refused(users):
-    failed(import_key(users, ROOT_KEYS, BOB.id, GIVEN, "rotate", payload_hash="UNSIGNED-PAYLOAD"), 400, "InvalidArgument")
-    failed(ask(users, ROOT_KEYS, "PUT", f"/secret/{BOB.id}", "rotate", b"x" * 10_000, JSON), 413, "EntityTooLarge")
+    failed(
+        import_key(users, ROOT_KEYS, BOB.id, GIVEN, "rotate", payload_hash="UNSIGNED-PAYLOAD"),
+        400,
+        "InvalidArgument",
+    )
+    failed(
+        ask(users, ROOT_KEYS, "PUT", f"/secret/{BOB.id}", "rotate", b"x" * 10_000, JSON),
+        413,
+        "EntityTooLarge",
+    )
     ended(users, GIVEN)
 
 
 def test_the_command_line_manages_keys_and_no_secret_is_logged(users, tmp_path):
     secret = tmp_path / "secret"
     secret.write_text(GIVEN[1] + "\n")
-    users.admin_command("secret", "import", BOB.id, GIVEN[0], "--secret-file", str(secret), "--rotate")
+    users.admin_command(
+        "secret", "import", BOB.id, GIVEN[0], "--secret-file", str(secret), "--rotate"
+    )
     works(users, GIVEN)
     works(users, keys_of(BOB))
     users.admin_command("secret", "revoke", BOB.id, "--key", BOB.access_key)

@@ -17,7 +17,13 @@ from harness.server import binary, wait_until
 
 MIB = 1 << 20
 # Runs a command with a different kernel boot id, as if the machine had rebooted.
-RESTARTED = ["unshare", "--mount", "sh", "-ec", 'mount --bind "$0" /proc/sys/kernel/random/boot_id; exec "$@"']
+RESTARTED = [
+    "unshare",
+    "--mount",
+    "sh",
+    "-ec",
+    'mount --bind "$0" /proc/sys/kernel/random/boot_id; exec "$@"',
+]
 
 
 @pytest.fixture(scope="module")
@@ -37,11 +43,19 @@ def disk(can_mount, tmp_path):
 
 def selftest(folder, *arguments, prefix=()):
     """Returns the exit code, the verdict, and the findings as a dictionary of checks."""
-    done = subprocess.run([*prefix, binary(), "selftest", "--json", "--data", folder, *arguments],
-                          capture_output=True, text=True, timeout=100)
+    done = subprocess.run(
+        [*prefix, binary(), "selftest", "--json", "--data", folder, *arguments],
+        capture_output=True,
+        text=True,
+        timeout=100,
+    )
     assert done.stdout, done.stderr
     result = json.loads(done.stdout)
-    return done.returncode, result["verdict"], {found["check"]: found for found in reversed(result["findings"])}
+    return (
+        done.returncode,
+        result["verdict"],
+        {found["check"]: found for found in reversed(result["findings"])},
+    )
 
 
 def names(folder):
@@ -58,7 +72,9 @@ def test_a_good_disk_has_no_problems(disk):
 
 def test_a_directory_in_memory_is_not_durable():
     with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
-        page = subprocess.run([binary(), "selftest", "--data", folder], capture_output=True, text=True, timeout=100)
+        page = subprocess.run(
+            [binary(), "selftest", "--data", folder], capture_output=True, text=True, timeout=100
+        )
         assert page.returncode == 1, page
         assert "does not keep Trioxide's promise" in page.stdout
         assert "PROBLEM   file system: tmpfs is in memory" in page.stdout, page.stdout
@@ -90,7 +106,9 @@ def fill(path):
 def test_a_directory_of_the_user_is_not_used(tmp_path):
     (tmp_path / "trioxide-selftest").mkdir()
     (tmp_path / "trioxide-selftest" / "notes").write_text("mine")
-    done = subprocess.run([binary(), "selftest", "--data", tmp_path], capture_output=True, text=True, timeout=100)
+    done = subprocess.run(
+        [binary(), "selftest", "--data", tmp_path], capture_output=True, text=True, timeout=100
+    )
     assert done.returncode == 1 and "was not created by this command" in done.stderr, done
     assert (tmp_path / "trioxide-selftest" / "notes").read_text() == "mine"
 
@@ -101,8 +119,12 @@ class Recording:
     def __init__(self, disk, screen, env=()):
         self.screen = screen
         with open(screen, "w") as output:
-            self.process = subprocess.Popen([binary(), "selftest", "--data", disk.folder, "--minutes", "5"],
-                                            stdout=subprocess.DEVNULL, stderr=output, env=os.environ | dict(env))
+            self.process = subprocess.Popen(
+                [binary(), "selftest", "--data", disk.folder, "--minutes", "5"],
+                stdout=subprocess.DEVNULL,
+                stderr=output,
+                env=os.environ | dict(env),
+            )
 
     def last_seen(self):
         """Returns the last number on the screen, or zero."""
@@ -140,11 +162,17 @@ def test_a_power_cut_shows_whether_the_disk_keeps_synced_data(disk, tmp_path, ke
     if keeps_synced_data:
         # Without `--last-seen`, the records are kept for another run.
         code, verdict, found = selftest(disk.folder, prefix=restarted)
-        assert (code, verdict) == (0, "unproven") and "--last-seen" in found["power failure"]["advice"], found
+        assert (code, verdict) == (0, "unproven") and "--last-seen" in found["power failure"][
+            "advice"
+        ], found
         # They are also kept after a typing mistake.
-        code, verdict, found = selftest(disk.folder, "--last-seen", f"{recording.last_seen()}000", prefix=restarted)
+        code, verdict, found = selftest(
+            disk.folder, "--last-seen", f"{recording.last_seen()}000", prefix=restarted
+        )
         assert (code, verdict) == (1, "broken"), found
-    code, verdict, found = selftest(disk.folder, "--last-seen", str(recording.last_seen()), prefix=restarted)
+    code, verdict, found = selftest(
+        disk.folder, "--last-seen", str(recording.last_seen()), prefix=restarted
+    )
     assert (code, verdict) == ((0, "kept") if keeps_synced_data else (1, "broken")), found
     assert found["power failure"]["result"] == ("ok" if keeps_synced_data else "problem"), found
     selftest(disk.folder, "--discard-records")
@@ -163,5 +191,7 @@ def test_an_interrupted_test_leaves_nothing_behind(disk, tmp_path):
         recording.process.kill()
         recording.process.wait()
     code, verdict, found = selftest(disk.folder)
-    assert (code, verdict) == (0, "unproven") and "has not restarted" in found["power failure"]["text"], found
+    assert (code, verdict) == (0, "unproven") and "has not restarted" in found["power failure"][
+        "text"
+    ], found
     assert names(disk.folder) == ["diary"]

@@ -23,7 +23,10 @@ def fetch(method, url, **more):
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory):
-    server = Server(tmp_path_factory.mktemp("server-v2"), config="[gateway]\nsigv2 = true\ndomains = [\"s3.suite.example\"]\n")
+    server = Server(
+        tmp_path_factory.mktemp("server-v2"),
+        config='[gateway]\nsigv2 = true\ndomains = ["s3.suite.example"]\n',
+    )
     server.start().wait_ready()
     yield server
     assert server.stop() == 0, server.log_tail(15)
@@ -41,23 +44,47 @@ def signer():
 
 def test_boto3_works_with_version_2(s3, bucket):
     key = "a b/é+%~"
-    s3.put_object(Bucket=bucket, Key=key, Body=b"body", ContentType="text/plain", Metadata={"a": "b  c"})
+    s3.put_object(
+        Bucket=bucket, Key=key, Body=b"body", ContentType="text/plain", Metadata={"a": "b  c"}
+    )
     head = s3.head_object(Bucket=bucket, Key=key)
     assert (head["ContentType"], head["Metadata"]) == ("text/plain", {"a": "b  c"})
-    assert s3.get_object(Bucket=bucket, Key=key, Range="bytes=1-2", ResponseContentType="text/x")["Body"].read() == b"od"
-    assert keys_in(s3.list_objects(Bucket=bucket, Prefix="a ")) == [key] == keys_in(s3.list_objects_v2(Bucket=bucket, Delimiter="#"))
+    assert (
+        s3.get_object(Bucket=bucket, Key=key, Range="bytes=1-2", ResponseContentType="text/x")[
+            "Body"
+        ].read()
+        == b"od"
+    )
+    assert (
+        keys_in(s3.list_objects(Bucket=bucket, Prefix="a "))
+        == [key]
+        == keys_in(s3.list_objects_v2(Bucket=bucket, Delimiter="#"))
+    )
     upload = s3.create_multipart_upload(Bucket=bucket, Key="parts")["UploadId"]
-    etag = s3.upload_part(Bucket=bucket, Key="parts", UploadId=upload, PartNumber=1, Body=b"part")["ETag"]
-    s3.complete_multipart_upload(Bucket=bucket, Key="parts", UploadId=upload, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]})
+    etag = s3.upload_part(Bucket=bucket, Key="parts", UploadId=upload, PartNumber=1, Body=b"part")[
+        "ETag"
+    ]
+    s3.complete_multipart_upload(
+        Bucket=bucket,
+        Key="parts",
+        UploadId=upload,
+        MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]},
+    )
     s3.copy_object(Bucket=bucket, Key="copy", CopySource={"Bucket": bucket, "Key": key})
     assert body_of(s3, bucket, "copy") == b"body" and body_of(s3, bucket, "parts") == b"part"
-    deleted = s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": name} for name in (key, "parts", "copy")]})
+    deleted = s3.delete_objects(
+        Bucket=bucket, Delete={"Objects": [{"Key": name} for name in (key, "parts", "copy")]}
+    )
     assert len(deleted["Deleted"]) == 3
     s3.delete_bucket(Bucket=bucket)
 
 
 def test_presigned_urls_with_version_2_work(s3, bucket):
-    put = s3.generate_presigned_url("put_object", {"Bucket": bucket, "Key": "k", "ContentType": "text/plain", "Metadata": {"a": "b"}}, ExpiresIn=60)
+    put = s3.generate_presigned_url(
+        "put_object",
+        {"Bucket": bucket, "Key": "k", "ContentType": "text/plain", "Metadata": {"a": "b"}},
+        ExpiresIn=60,
+    )
     assert "Signature=" in put and "X-Amz-Signature" not in put
     # The URL already contains the headers. Clients need not send them, and must not send different
     # values.
@@ -66,10 +93,19 @@ def test_presigned_urls_with_version_2_work(s3, bucket):
     assert fetch("PUT", put, body=b"body").status == 200
     head = s3.head_object(Bucket=bucket, Key="k")
     assert (head["ContentType"], head["Metadata"]) == ("text/plain", {"a": "b"})
-    get = s3.generate_presigned_url("get_object", {"Bucket": bucket, "Key": "k", "ResponseContentType": "text/x y"}, ExpiresIn=60)
+    get = s3.generate_presigned_url(
+        "get_object",
+        {"Bucket": bucket, "Key": "k", "ResponseContentType": "text/x y"},
+        ExpiresIn=60,
+    )
     answer = fetch("GET", get)
     assert (answer.data, answer.headers["content-type"]) == (b"body", "text/x y")
-    for bent in (get.replace("text%2Fx", "text%2Fhtml"), get + "&acl", get + "&versionId=null", get.replace("/k?", "/other?")):
+    for bent in (
+        get.replace("text%2Fx", "text%2Fhtml"),
+        get + "&acl",
+        get + "&versionId=null",
+        get.replace("/k?", "/other?"),
+    ):
         assert fetch("GET", bent).status == 403, bent
     assert fetch("DELETE", get).status == 403
     past = s3.generate_presigned_url("get_object", {"Bucket": bucket, "Key": "k"}, ExpiresIn=-10)
@@ -80,9 +116,16 @@ def test_presigned_urls_with_version_2_work(s3, bucket):
 def test_a_url_from_s3cmd_works(server, s3, bucket, tmp_path):
     s3.put_object(Bucket=bucket, Key="a b+c", Body=b"body")
     config = tmp_path / "s3cfg"
-    config.write_text(f"[default]\naccess_key = {ALICE.access_key}\nsecret_key = {ALICE.secret_key}\nhost_base = s3.suite.example\n"
-                      "host_bucket = %(bucket)s.s3.suite.example\nsignurl_use_https = False\n")
-    signed = subprocess.run(["s3cmd", "-c", config, "signurl", f"s3://{bucket}/a b+c", "+60"], check=True, capture_output=True, text=True)
+    config.write_text(
+        f"[default]\naccess_key = {ALICE.access_key}\nsecret_key = {ALICE.secret_key}\nhost_base = s3.suite.example\n"
+        "host_bucket = %(bucket)s.s3.suite.example\nsignurl_use_https = False\n"
+    )
+    signed = subprocess.run(
+        ["s3cmd", "-c", config, "signurl", f"s3://{bucket}/a b+c", "+60"],
+        check=True,
+        capture_output=True,
+        text=True,
+    )
     url = urlsplit(signed.stdout.strip())
     assert "AWSAccessKeyId" in url.query
     answer = fetch("GET", f"{server.endpoint}{url.path}?{url.query}", headers={"host": url.netloc})
@@ -91,7 +134,12 @@ def test_a_url_from_s3cmd_works(server, s3, bucket, tmp_path):
 
 def test_the_signature_covers_the_virtual_host(server, signer, s3, bucket):
     request = Request("PUT", "/k", headers=[("Host", f"{bucket}.s3.suite.example")], body=b"hosted")
-    assert exchange(server.endpoint, signer.sign(request, server.endpoint, resource=f"/{bucket}/k")).status == 200
+    assert (
+        exchange(
+            server.endpoint, signer.sign(request, server.endpoint, resource=f"/{bucket}/k")
+        ).status
+        == 200
+    )
     assert body_of(s3, bucket, "k") == b"hosted"
 
 
@@ -108,15 +156,38 @@ def test_signature_errors_are_those_of_s3(server, signer, s3, bucket):
     assert_error(exchange(server.endpoint, late), 403, "RequestTimeTooSkewed")
     undated = signer.sign(request(), server.endpoint).without("date")
     assert_error(exchange(server.endpoint, undated), 403, "AccessDenied")
-    assert_error(exchange(server.endpoint, signer.sign(request(), server.endpoint).set("Authorization", "AWS HAHAHA")), 400, "InvalidArgument")
+    assert_error(
+        exchange(
+            server.endpoint,
+            signer.sign(request(), server.endpoint).set("Authorization", "AWS HAHAHA"),
+        ),
+        400,
+        "InvalidArgument",
+    )
 
 
 def test_headers_and_subresources_must_be_signed(server, signer, s3, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=b"untouched")
     put = lambda: signer.sign(Request("PUT", path_of(bucket, "k"), body=b"other"), server.endpoint)
-    for name, value in [("x-amz-acl", "public-read"), ("x-amz-copy-source", f"/{bucket}/k"), ("x-amz-meta-a", "b"), ("content-type", "text/x")]:
-        assert_error(exchange(server.endpoint, put().set(name, value)), 403, "SignatureDoesNotMatch")
-    for query in ("acl", "%61cl", "tagging", "versionId=null", "uploadId=x&partNumber=1", "x-amz-acl=public-read", "encryption", "retention"):
+    for name, value in [
+        ("x-amz-acl", "public-read"),
+        ("x-amz-copy-source", f"/{bucket}/k"),
+        ("x-amz-meta-a", "b"),
+        ("content-type", "text/x"),
+    ]:
+        assert_error(
+            exchange(server.endpoint, put().set(name, value)), 403, "SignatureDoesNotMatch"
+        )
+    for query in (
+        "acl",
+        "%61cl",
+        "tagging",
+        "versionId=null",
+        "uploadId=x&partNumber=1",
+        "x-amz-acl=public-read",
+        "encryption",
+        "retention",
+    ):
         request = put()
         request.query = query
         assert_error(exchange(server.endpoint, request), 403, "SignatureDoesNotMatch")
@@ -140,5 +211,7 @@ def test_administration_requires_version_4(server):
 def test_a_sub_resource_without_a_value_is_signed_without_its_equals_sign(server, signer, bucket):
     """minio-go sends `?uploads=` but signs `?uploads`."""
     for query in ("uploads", "uploads="):
-        request = signer.sign(Request("GET", path_of(bucket), query), server.endpoint, resource=f"/{bucket}/?uploads")
+        request = signer.sign(
+            Request("GET", path_of(bucket), query), server.endpoint, resource=f"/{bucket}/?uploads"
+        )
         assert exchange(server.endpoint, request).status == 200, query

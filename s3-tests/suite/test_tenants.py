@@ -41,10 +41,12 @@ def client(server, keys, token=None, **config):
 
 
 def config(receiver):
-    return (f'[gateway]\naccess_log_roll = "500ms"\nsigv2 = true\n\n'
-            f'[notifications.hook]\nurl = "http://127.0.0.1:{receiver.port}/hook"\n\n'
-            f'[[bucket]]\nname = "declared"\nowner = "{RED.id}"\n\n[[bucket]]\nname = "declared"\nowner = "{BLUE.id}"\n\n'
-            f'[[bucket]]\nname = "blue:placed"\nowner = "{ALICE.id}"\n\n')
+    return (
+        f'[gateway]\naccess_log_roll = "500ms"\nsigv2 = true\n\n'
+        f'[notifications.hook]\nurl = "http://127.0.0.1:{receiver.port}/hook"\n\n'
+        f'[[bucket]]\nname = "declared"\nowner = "{RED.id}"\n\n[[bucket]]\nname = "declared"\nowner = "{BLUE.id}"\n\n'
+        f'[[bucket]]\nname = "blue:placed"\nowner = "{ALICE.id}"\n\n'
+    )
 
 
 @pytest.fixture(scope="module")
@@ -75,8 +77,22 @@ def data(clients):
 
 def allow(client, bucket, *actions, principal="*", resource=None):
     resource = resource or [f"arn:aws:s3:::{bucket}", f"arn:aws:s3:::{bucket}/*"]
-    client.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Version": "2012-10-17", "Statement": [{
-        "Effect": "Allow", "Principal": principal, "Action": list(actions), "Resource": resource}]}))
+    client.put_bucket_policy(
+        Bucket=bucket,
+        Policy=json.dumps(
+            {
+                "Version": "2012-10-17",
+                "Statement": [
+                    {
+                        "Effect": "Allow",
+                        "Principal": principal,
+                        "Action": list(actions),
+                        "Resource": resource,
+                    }
+                ],
+            }
+        ),
+    )
 
 
 def others(user):
@@ -92,7 +108,9 @@ def test_buckets_of_different_tenants_can_have_the_same_name(clients, data):
         assert keys_in(mine.list_objects_v2(Bucket=data)) == sorted(["k", f"only-{user.id}"])
         assert mine.head_object(Bucket=data, Key="k")["ContentLength"] == len(user.id)
         assert mine.get_bucket_acl(Bucket=data)["Owner"]["ID"] == user.id
-    clients[RED].delete_objects(Bucket=data, Delete={"Objects": [{"Key": "k"}, {"Key": f"only-{RED.id}"}]})
+    clients[RED].delete_objects(
+        Bucket=data, Delete={"Objects": [{"Key": "k"}, {"Key": f"only-{RED.id}"}]}
+    )
     clients[RED].delete_bucket(Bucket=data)
     with refused("404", 404):
         clients[RED].head_bucket(Bucket=data)
@@ -104,11 +122,16 @@ def test_buckets_of_other_tenants_are_not_accessible(clients, data):
     for user in QUALIFIED:
         for other in others(user):
             there = QUALIFIED[other] + data
-            for call in (lambda: clients[user].get_object(Bucket=there, Key="k"), lambda: clients[user].put_object(Bucket=there, Key="k", Body=b""),
-                         lambda: clients[user].delete_object(Bucket=there, Key="k"), lambda: clients[user].list_objects_v2(Bucket=there),
-                         lambda: clients[user].create_multipart_upload(Bucket=there, Key="k"), lambda: clients[user].get_bucket_policy(Bucket=there),
-                         lambda: clients[user].copy_object(Bucket=data, Key="copy", CopySource=f"{there}/k"),
-                         lambda: clients[user].copy_object(Bucket=there, Key="copy", CopySource=f"{data}/k")):
+            for call in (
+                lambda: clients[user].get_object(Bucket=there, Key="k"),
+                lambda: clients[user].put_object(Bucket=there, Key="k", Body=b""),
+                lambda: clients[user].delete_object(Bucket=there, Key="k"),
+                lambda: clients[user].list_objects_v2(Bucket=there),
+                lambda: clients[user].create_multipart_upload(Bucket=there, Key="k"),
+                lambda: clients[user].get_bucket_policy(Bucket=there),
+                lambda: clients[user].copy_object(Bucket=data, Key="copy", CopySource=f"{there}/k"),
+                lambda: clients[user].copy_object(Bucket=there, Key="copy", CopySource=f"{data}/k"),
+            ):
                 with refused("AccessDenied", 403):
                     call()
         # An account can also use the volume-qualified name of its own bucket.
@@ -116,7 +139,14 @@ def test_buckets_of_other_tenants_are_not_accessible(clients, data):
 
 
 def test_a_policy_can_allow_access_through_the_volume(clients, data):
-    allow(clients[RED], data, "s3:GetObject", "s3:PutObject", "s3:ListBucket", principal={"AWS": [ALICE.account, BLUE.account]})
+    allow(
+        clients[RED],
+        data,
+        "s3:GetObject",
+        "s3:PutObject",
+        "s3:ListBucket",
+        principal={"AWS": [ALICE.account, BLUE.account]},
+    )
     for user in (ALICE, BLUE):
         there = f"red:{data}"
         assert body_of(clients[user], there, "k") == RED.id.encode()
@@ -128,7 +158,9 @@ def test_a_policy_can_allow_access_through_the_volume(clients, data):
         assert body_of(clients[user], data, "own") == user.id.encode()
         with refused("AccessDenied", 403):
             clients[user].delete_object(Bucket=there, Key="k")
-    assert keys_in(clients[RED].list_objects_v2(Bucket=data)) == sorted([f"from-{ALICE.id}", f"from-{BLUE.id}", "k"])
+    assert keys_in(clients[RED].list_objects_v2(Bucket=data)) == sorted(
+        [f"from-{ALICE.id}", f"from-{BLUE.id}", "k"]
+    )
     # The policy can name the bucket with its volume. It never applies to other buckets with the
     # same name.
     allow(clients[RED], data, "s3:GetObject", resource=[f"arn:aws:s3::red:{data}/*"])
@@ -140,19 +172,30 @@ def test_a_policy_can_allow_access_through_the_volume(clients, data):
 
 
 def test_multipart_uploads_belong_to_their_volume(clients, data):
-    begun = {user: clients[user].create_multipart_upload(Bucket=data, Key="parts")["UploadId"] for user in QUALIFIED}
+    begun = {
+        user: clients[user].create_multipart_upload(Bucket=data, Key="parts")["UploadId"]
+        for user in QUALIFIED
+    }
     for user in QUALIFIED:
         for other in others(user):
             with refused("NoSuchUpload", 404):
-                clients[user].upload_part(Bucket=data, Key="parts", UploadId=begun[other], PartNumber=1, Body=b"x")
+                clients[user].upload_part(
+                    Bucket=data, Key="parts", UploadId=begun[other], PartNumber=1, Body=b"x"
+                )
     for user, upload in begun.items():
         listed = clients[user].list_multipart_uploads(Bucket=data)["Uploads"]
         assert [entry["UploadId"] for entry in listed] == [upload]
-        part = clients[user].upload_part(Bucket=data, Key="parts", UploadId=upload, PartNumber=1, Body=user.id.encode())
-        copied = clients[user].upload_part_copy(Bucket=data, Key="parts", UploadId=upload, PartNumber=1, CopySource=f"{data}/k")
+        part = clients[user].upload_part(
+            Bucket=data, Key="parts", UploadId=upload, PartNumber=1, Body=user.id.encode()
+        )
+        copied = clients[user].upload_part_copy(
+            Bucket=data, Key="parts", UploadId=upload, PartNumber=1, CopySource=f"{data}/k"
+        )
         assert copied["CopyPartResult"]["ETag"] == part["ETag"]
         parts = {"Parts": [{"PartNumber": 1, "ETag": part["ETag"]}]}
-        clients[user].complete_multipart_upload(Bucket=data, Key="parts", UploadId=upload, MultipartUpload=parts)
+        clients[user].complete_multipart_upload(
+            Bucket=data, Key="parts", UploadId=upload, MultipartUpload=parts
+        )
         assert body_of(clients[user], data, "parts") == user.id.encode()
 
 
@@ -173,7 +216,10 @@ def test_version_2_signatures_refer_to_the_signer_s_volume(tenants, data):
 
 def test_a_form_is_valid_only_for_the_bucket_of_its_signer(tenants, clients, data, receiver):
     page = [("origin", "http://page.example")]
-    clients[RED].put_bucket_cors(Bucket=data, CORSConfiguration={"CORSRules": [{"AllowedOrigins": ["*"], "AllowedMethods": ["POST"]}]})
+    clients[RED].put_bucket_cors(
+        Bucket=data,
+        CORSConfiguration={"CORSRules": [{"AllowedOrigins": ["*"], "AllowedMethods": ["POST"]}]},
+    )
     allow(clients[BLUE], data, "s3:PutObject", principal={"AWS": RED.account})
     red = client(tenants, keys_of(RED), signature_version="s3v4")
     made = red.generate_presigned_post(data, "posted", ExpiresIn=60)["fields"]
@@ -193,13 +239,17 @@ def test_a_form_is_valid_only_for_the_bucket_of_its_signer(tenants, clients, dat
     for user in (ALICE, BLUE):
         assert "posted" not in keys_in(clients[user].list_objects_v2(Bucket=data))
     meant = red.generate_presigned_post(f"blue:{data}", "posted", ExpiresIn=60)["fields"]
-    assert exchange(tenants.endpoint, request_of(f"blue:{data}", form(meant, b"meant"))).status == 204
+    assert (
+        exchange(tenants.endpoint, request_of(f"blue:{data}", form(meant, b"meant"))).status == 204
+    )
     assert body_of(clients[BLUE], data, "k") == BLUE.id.encode()
 
 
 def test_anonymous_requests_use_the_default_volume_or_name_one(tenants, clients, data):
     def read(bucket):
-        answer = exchange(tenants.endpoint, Request("GET", path_of(bucket, "k"), headers=[("host", "localhost")]))
+        answer = exchange(
+            tenants.endpoint, Request("GET", path_of(bucket, "k"), headers=[("host", "localhost")])
+        )
         return answer.status, answer.body if answer.status == 200 else answer.code
 
     assert read(data) == read(f"red:{data}") == (403, "AccessDenied")
@@ -216,7 +266,9 @@ def test_anonymous_requests_use_the_default_volume_or_name_one(tenants, clients,
         stranger.get_object(Bucket=data, Key="k")
 
 
-@pytest.mark.parametrize("name", ["red:", "::data", "red:blue:data", "RED:data", "r:data", "red:Data", "red:da"])
+@pytest.mark.parametrize(
+    "name", ["red:", "::data", "red:blue:data", "RED:data", "r:data", "red:Data", "red:da"]
+)
 def test_invalid_bucket_names_are_refused(clients, name):
     with refused("InvalidBucketName", 400):
         clients[RED].list_objects_v2(Bucket=name)
@@ -253,7 +305,12 @@ def test_bucket_names_are_unique_within_a_volume(tenants, clients, data):
 
 
 def policy(effect, action, resource):
-    return json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": effect, "Action": action, "Resource": resource}]})
+    return json.dumps(
+        {
+            "Version": "2012-10-17",
+            "Statement": [{"Effect": effect, "Action": action, "Resource": resource}],
+        }
+    )
 
 
 def test_a_tenant_s_users_and_roles_use_its_volume(tenants, clients, data):
@@ -262,7 +319,11 @@ def test_a_tenant_s_users_and_roles_use_its_volume(tenants, clients, data):
     iam.create_user(UserName=name)
     key = iam.create_access_key(UserName=name)["AccessKey"]
     carol = client(tenants, (key["AccessKeyId"], key["SecretAccessKey"]))
-    iam.put_user_policy(UserName=name, PolicyName="own", PolicyDocument=policy("Allow", "s3:*", [f"arn:aws:s3:::{data}", f"arn:aws:s3:::{data}/*"]))
+    iam.put_user_policy(
+        UserName=name,
+        PolicyName="own",
+        PolicyDocument=policy("Allow", "s3:*", [f"arn:aws:s3:::{data}", f"arn:aws:s3:::{data}/*"]),
+    )
     assert body_of(carol, data, "k") == RED.id.encode()
     # Carol's policy names the bucket of her own account. It gives no access to other accounts'
     # buckets with the same name, even if their owners allow her account.
@@ -272,68 +333,144 @@ def test_a_tenant_s_users_and_roles_use_its_volume(tenants, clients, data):
         with refused("AccessDenied", 403):
             carol.get_object(Bucket=QUALIFIED[user] + data, Key="k")
     for user, volume in ((ALICE, "s3v"), (BLUE, "blue")):
-        iam.put_user_policy(UserName=name, PolicyName="other", PolicyDocument=policy("Allow", "s3:GetObject", f"arn:aws:s3::{volume}:{data}/*"))
+        iam.put_user_policy(
+            UserName=name,
+            PolicyName="other",
+            PolicyDocument=policy("Allow", "s3:GetObject", f"arn:aws:s3::{volume}:{data}/*"),
+        )
         assert body_of(carol, QUALIFIED[user] + data, "k") == user.id.encode()
     with refused("AccessDenied", 403):
         carol.get_object(Bucket=f":{data}", Key="k")
     # If a policy denies access to a bucket name without a volume, it applies to the buckets with
     # this name in all volumes.
-    iam.put_user_policy(UserName=name, PolicyName="never", PolicyDocument=policy("Deny", "s3:GetObject", f"arn:aws:s3:::{data}/*"))
+    iam.put_user_policy(
+        UserName=name,
+        PolicyName="never",
+        PolicyDocument=policy("Deny", "s3:GetObject", f"arn:aws:s3:::{data}/*"),
+    )
     for bucket in (data, f"blue:{data}"):
         with refused("AccessDenied", 403):
             carol.get_object(Bucket=bucket, Key="k")
 
-    trust = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Principal": {"AWS": BLUE.account}, "Action": "sts:AssumeRole"}]}
+    trust = {
+        "Version": "2012-10-17",
+        "Statement": [
+            {"Effect": "Allow", "Principal": {"AWS": BLUE.account}, "Action": "sts:AssumeRole"}
+        ],
+    }
     role = iam.create_role(RoleName=name, AssumeRolePolicyDocument=json.dumps(trust))["Role"]
-    iam.put_role_policy(RoleName=name, PolicyName="reads", PolicyDocument=policy("Allow", "s3:*", "*"))
+    iam.put_role_policy(
+        RoleName=name, PolicyName="reads", PolicyDocument=policy("Allow", "s3:*", "*")
+    )
     blues = boto(tenants.endpoint, keys_of(BLUE), service="iam")
     blues.create_user(UserName=name)
-    blues.put_user_policy(UserName=name, PolicyName="takes", PolicyDocument=policy("Allow", "sts:AssumeRole", role["Arn"]))
+    blues.put_user_policy(
+        UserName=name,
+        PolicyName="takes",
+        PolicyDocument=policy("Allow", "sts:AssumeRole", role["Arn"]),
+    )
     key = blues.create_access_key(UserName=name)["AccessKey"]
     sts = boto(tenants.endpoint, (key["AccessKeyId"], key["SecretAccessKey"]), service="sts")
     taken = sts.assume_role(RoleArn=role["Arn"], RoleSessionName="tonight")["Credentials"]
-    session = client(tenants, (taken["AccessKeyId"], taken["SecretAccessKey"]), token=taken["SessionToken"])
-    assert body_of(session, data, "k") == RED.id.encode(), "the role belongs to Red, so names without a volume refer to Red's buckets"
+    session = client(
+        tenants, (taken["AccessKeyId"], taken["SecretAccessKey"]), token=taken["SessionToken"]
+    )
+    assert body_of(session, data, "k") == RED.id.encode(), (
+        "the role belongs to Red, so names without a volume refer to Red's buckets"
+    )
 
     simulated = iam.simulate_custom_policy(
-        PolicyInputList=[policy("Allow", "s3:GetObject", "arn:aws:s3:::data/*")], ActionNames=["s3:GetObject"],
-        ResourceArns=["arn:aws:s3:::data/k", "arn:aws:s3::red:data/k", "arn:aws:s3::blue:data/k", "arn:aws:s3::s3v:data/k"])
-    assert [result["EvalDecision"] for result in simulated["EvaluationResults"]] == ["allowed", "allowed", "implicitDeny", "implicitDeny"]
+        PolicyInputList=[policy("Allow", "s3:GetObject", "arn:aws:s3:::data/*")],
+        ActionNames=["s3:GetObject"],
+        ResourceArns=[
+            "arn:aws:s3:::data/k",
+            "arn:aws:s3::red:data/k",
+            "arn:aws:s3::blue:data/k",
+            "arn:aws:s3::s3v:data/k",
+        ],
+    )
+    assert [result["EvalDecision"] for result in simulated["EvaluationResults"]] == [
+        "allowed",
+        "allowed",
+        "implicitDeny",
+        "implicitDeny",
+    ]
 
 
 def preflight(server, bucket, query=""):
-    headers = [("host", server.endpoint.removeprefix("http://")), ("origin", "http://page.example"), ("access-control-request-method", "GET")]
-    answer = exchange(server.endpoint, Request("OPTIONS", path_of(bucket, "k"), query=query, headers=headers))
+    headers = [
+        ("host", server.endpoint.removeprefix("http://")),
+        ("origin", "http://page.example"),
+        ("access-control-request-method", "GET"),
+    ]
+    answer = exchange(
+        server.endpoint, Request("OPTIONS", path_of(bucket, "k"), query=query, headers=headers)
+    )
     return answer.status, answer.header("access-control-allow-origin")
 
 
 def test_cors_uses_the_rules_of_the_right_bucket(tenants, clients, data):
     for user, origin in ((ALICE, "http://alice.example"), (RED, "http://page.example")):
-        clients[user].put_bucket_cors(Bucket=data, CORSConfiguration={"CORSRules": [{"AllowedOrigins": [origin], "AllowedMethods": ["GET"]}]})
+        clients[user].put_bucket_cors(
+            Bucket=data,
+            CORSConfiguration={
+                "CORSRules": [{"AllowedOrigins": [origin], "AllowedMethods": ["GET"]}]
+            },
+        )
     assert preflight(tenants, data)[0] == 403
     assert preflight(tenants, f"red:{data}") == (200, "http://page.example")
-    url = client(tenants, keys_of(RED), signature_version="s3v4").generate_presigned_url("get_object", Params={"Bucket": data, "Key": "k"})
+    url = client(tenants, keys_of(RED), signature_version="s3v4").generate_presigned_url(
+        "get_object", Params={"Bucket": data, "Key": "k"}
+    )
     query = url.split("?", 1)[1]
     assert preflight(tenants, data, query) == (200, "http://page.example")
     assert preflight(tenants, data, query.replace(RED.access_key, "AKIDNOBODY0000000001"))[0] == 403
-    answer = urllib.request.urlopen(urllib.request.Request(url, headers={"Origin": "http://page.example"}))
-    assert (answer.read(), answer.headers["access-control-allow-origin"]) == (RED.id.encode(), "http://page.example")
+    answer = urllib.request.urlopen(
+        urllib.request.Request(url, headers={"Origin": "http://page.example"})
+    )
+    assert (answer.read(), answer.headers["access-control-allow-origin"]) == (
+        RED.id.encode(),
+        "http://page.example",
+    )
 
 
 def let_logs_in(client, target, source_arn, owner):
-    client.put_bucket_policy(Bucket=target, Policy=json.dumps({"Version": "2012-10-17", "Statement": [{
-        "Effect": "Allow", "Principal": {"Service": "logging.s3.amazonaws.com"}, "Action": "s3:PutObject",
-        "Resource": f"arn:aws:s3:::{target}/log/*",
-        "Condition": {"ArnLike": {"aws:SourceArn": source_arn}, "StringEquals": {"aws:SourceAccount": owner.id}}}]}))
+    client.put_bucket_policy(
+        Bucket=target,
+        Policy=json.dumps(
+            {
+                "Version": "2012-10-17",
+                "Statement": [
+                    {
+                        "Effect": "Allow",
+                        "Principal": {"Service": "logging.s3.amazonaws.com"},
+                        "Action": "s3:PutObject",
+                        "Resource": f"arn:aws:s3:::{target}/log/*",
+                        "Condition": {
+                            "ArnLike": {"aws:SourceArn": source_arn},
+                            "StringEquals": {"aws:SourceAccount": owner.id},
+                        },
+                    }
+                ],
+            }
+        ),
+    )
 
 
 def log_to(client, source, target):
-    client.put_bucket_logging(Bucket=source, BucketLoggingStatus={"LoggingEnabled": {"TargetBucket": target, "TargetPrefix": "log/"}})
+    client.put_bucket_logging(
+        Bucket=source,
+        BucketLoggingStatus={"LoggingEnabled": {"TargetBucket": target, "TargetPrefix": "log/"}},
+    )
 
 
 def records(client, target):
     keys = keys_in(client.list_objects_v2(Bucket=target, Prefix="log/"))
-    return [parsed(line) for key in keys for line in body_of(client, target, key).decode("ascii").splitlines()]
+    return [
+        parsed(line)
+        for key in keys
+        for line in body_of(client, target, key).decode("ascii").splitlines()
+    ]
 
 
 def test_access_logs_belong_to_one_bucket_and_go_to_the_named_volume(tenants, clients, data):
@@ -345,17 +482,31 @@ def test_access_logs_belong_to_one_bucket_and_go_to_the_named_volume(tenants, cl
     log_to(clients[RED], data, target)
     log_to(clients[ALICE], data, f"blue:{target}")
     assert clients[RED].get_bucket_logging(Bucket=data)["LoggingEnabled"]["TargetBucket"] == target
-    assert clients[ALICE].get_bucket_logging(Bucket=data)["LoggingEnabled"]["TargetBucket"] == f"blue:{target}"
+    assert (
+        clients[ALICE].get_bucket_logging(Bucket=data)["LoggingEnabled"]["TargetBucket"]
+        == f"blue:{target}"
+    )
     for user in QUALIFIED:
         clients[user].get_object(Bucket=data, Key="k")
-    made = client(tenants, keys_of(RED), signature_version="s3v4").generate_presigned_post(data, "posted", ExpiresIn=60)["fields"]
+    made = client(tenants, keys_of(RED), signature_version="s3v4").generate_presigned_post(
+        data, "posted", ExpiresIn=60
+    )["fields"]
     assert exchange(tenants.endpoint, request_of(data, form(made, b"x"))).status == 204
 
     def read(user, reader):
-        return {(record["requester"], record["key"]) for record in records(clients[reader], target)
-                if record["bucket"] == data and record["operation"] in ("REST.GET.OBJECT", "REST.POST.OBJECT", "REST.POST.BUCKET", "POST.POST.BUCKET")}
+        return {
+            (record["requester"], record["key"])
+            for record in records(clients[reader], target)
+            if record["bucket"] == data
+            and record["operation"]
+            in ("REST.GET.OBJECT", "REST.POST.OBJECT", "REST.POST.BUCKET", "POST.POST.BUCKET")
+        }
 
-    wait_until(lambda: (RED.id, "posted") in read(RED, RED) and (ALICE.id, "k") in read(ALICE, BLUE), 20, "both logs have their records")
+    wait_until(
+        lambda: (RED.id, "posted") in read(RED, RED) and (ALICE.id, "k") in read(ALICE, BLUE),
+        20,
+        "both logs have their records",
+    )
     assert read(RED, RED) == {(RED.id, "k"), (RED.id, "posted")}
     assert read(ALICE, BLUE) == {(ALICE.id, "k")}
     assert records(clients[ALICE], target) == []
@@ -373,43 +524,77 @@ def test_access_logs_need_permission_in_the_target_volume(clients, data):
 
 
 def test_notifications_belong_to_one_bucket(clients, data, receiver):
-    queue = [{"Id": "all", "QueueArn": "arn:trioxide:sqs::hook:webhook", "Events": ["s3:ObjectCreated:*"]}]
-    clients[RED].put_bucket_notification_configuration(Bucket=data, NotificationConfiguration={"QueueConfigurations": queue})
+    queue = [
+        {
+            "Id": "all",
+            "QueueArn": "arn:trioxide:sqs::hook:webhook",
+            "Events": ["s3:ObjectCreated:*"],
+        }
+    ]
+    clients[RED].put_bucket_notification_configuration(
+        Bucket=data, NotificationConfiguration={"QueueConfigurations": queue}
+    )
     for user in QUALIFIED:
         clients[user].put_object(Bucket=data, Key=f"told-{user.id}", Body=b"x")
 
     def told():
-        return [record["s3"] for record in receiver.records() if record["s3"]["bucket"]["name"] == data]
+        return [
+            record["s3"] for record in receiver.records() if record["s3"]["bucket"]["name"] == data
+        ]
 
     wait_until(lambda: told(), 20, "the receiver gets an event")
-    assert [(one["object"]["key"], one["bucket"]["arn"], one["bucket"]["ownerIdentity"]["principalId"]) for one in told()] == [
-        (f"told-{RED.id}", f"arn:aws:s3::red:{data}", RED.id)]
+    assert [
+        (one["object"]["key"], one["bucket"]["arn"], one["bucket"]["ownerIdentity"]["principalId"])
+        for one in told()
+    ] == [(f"told-{RED.id}", f"arn:aws:s3::red:{data}", RED.id)]
 
 
 def test_explain_names_the_bucket_with_its_volume(tenants, clients, data):
     def explained(call, bucket):
         with refused("AccessDenied", 403) as caught:
             call(Bucket=bucket)
-        found = json.loads(tenants.admin_command("explain", caught.value.response["ResponseMetadata"]["RequestId"]).stdout)
+        found = json.loads(
+            tenants.admin_command(
+                "explain", caught.value.response["ResponseMetadata"]["RequestId"]
+            ).stdout
+        )
         assert found["bucket"] == bucket, found
         return found["why"]
+
     assert explained(clients[BLUE].list_objects_v2, f"red:{data}").startswith("s3:ListBucket: ")
     # If the bucket does not exist yet, the explanation contains the name from the request.
-    assert explained(clients[BLUE].create_bucket, "red:another") == "trioxide:PlaceBucket: the caller must be a cluster administrator"
+    assert (
+        explained(clients[BLUE].create_bucket, "red:another")
+        == "trioxide:PlaceBucket: the caller must be a cluster administrator"
+    )
     accounts = json.loads(tenants.admin_command("account", "list").stdout)
     volumes = {account["id"]: account["volume"] for account in accounts}
-    assert {user.id: volumes[user.id] for user in USERS} == {ALICE.id: "s3v", RED.id: "red", BLUE.id: "blue", CRIMSON.id: "red"}
+    assert {user.id: volumes[user.id] for user in USERS} == {
+        ALICE.id: "s3v",
+        RED.id: "red",
+        BLUE.id: "blue",
+        CRIMSON.id: "red",
+    }
 
 
 def test_native_acls_work_in_a_tenant_s_volume(tenants, clients, data):
-    tenants.admin_command("acl", "add", f"red/{data}/k", f"user:{BLUE.account}:r", keys=keys_of(RED))
+    tenants.admin_command(
+        "acl", "add", f"red/{data}/k", f"user:{BLUE.account}:r", keys=keys_of(RED)
+    )
     assert body_of(clients[BLUE], f"red:{data}", "k") == RED.id.encode()
     with refused("AccessDenied", 403):
         clients[ALICE].get_object(Bucket=f"red:{data}", Key="k")
-    assert tenants.admin_command("acl", "get", f"blue/{data}", keys=keys_of(RED), check=False).returncode != 0
+    assert (
+        tenants.admin_command(
+            "acl", "get", f"blue/{data}", keys=keys_of(RED), check=False
+        ).returncode
+        != 0
+    )
     # A volume belongs to the first account in it.
     tenants.admin_command("acl", "get", "red", keys=keys_of(RED))
-    assert tenants.admin_command("acl", "get", "red", keys=keys_of(BLUE), check=False).returncode != 0
+    assert (
+        tenants.admin_command("acl", "get", "red", keys=keys_of(BLUE), check=False).returncode != 0
+    )
 
 
 def test_configured_buckets_are_in_the_owner_s_or_the_named_volume(clients):
@@ -437,9 +622,23 @@ def test_websites_are_refused_outside_the_default_volume(clients, data):
 
 
 def test_conditions_on_a_copy_source_can_name_its_volume(clients, data):
-    clients[RED].put_bucket_policy(Bucket=data, Policy=json.dumps({"Version": "2012-10-17", "Statement": [{
-        "Effect": "Allow", "Principal": {"AWS": BLUE.account}, "Action": "s3:PutObject", "Resource": f"arn:aws:s3:::{data}/*",
-        "Condition": {"StringLike": {"s3:x-amz-copy-source": f"blue:{data}/*"}}}]}))
+    clients[RED].put_bucket_policy(
+        Bucket=data,
+        Policy=json.dumps(
+            {
+                "Version": "2012-10-17",
+                "Statement": [
+                    {
+                        "Effect": "Allow",
+                        "Principal": {"AWS": BLUE.account},
+                        "Action": "s3:PutObject",
+                        "Resource": f"arn:aws:s3:::{data}/*",
+                        "Condition": {"StringLike": {"s3:x-amz-copy-source": f"blue:{data}/*"}},
+                    }
+                ],
+            }
+        ),
+    )
     clients[BLUE].copy_object(Bucket=f"red:{data}", Key="copied", CopySource=f"{data}/k")
     allow(clients[ALICE], data, "s3:GetObject", principal={"AWS": BLUE.account})
     with refused("AccessDenied", 403):
@@ -448,16 +647,32 @@ def test_conditions_on_a_copy_source_can_name_its_volume(clients, data):
 
 def test_a_denied_copy_source_without_a_volume_is_in_the_bucket_s_volume(clients, data):
     clients[RED].put_object(Bucket=data, Key="secret/k", Body=b"x")
-    clients[RED].put_bucket_policy(Bucket=data, Policy=json.dumps({"Version": "2012-10-17", "Statement": [{
-        "Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": f"arn:aws:s3:::{data}/*",
-        "Condition": {"StringLike": {"s3:x-amz-copy-source": f"{data}/secret/*"}}}]}))
+    clients[RED].put_bucket_policy(
+        Bucket=data,
+        Policy=json.dumps(
+            {
+                "Version": "2012-10-17",
+                "Statement": [
+                    {
+                        "Effect": "Deny",
+                        "Principal": "*",
+                        "Action": "s3:PutObject",
+                        "Resource": f"arn:aws:s3:::{data}/*",
+                        "Condition": {"StringLike": {"s3:x-amz-copy-source": f"{data}/secret/*"}},
+                    }
+                ],
+            }
+        ),
+    )
     clients[RED].copy_object(Bucket=data, Key="copied", CopySource=f"{data}/k")
     for source in (f"{data}/secret/k", f"/{data}/secret/k", f"red:{data}/secret/k"):
         with refused("AccessDenied", 403):
             clients[RED].copy_object(Bucket=data, Key="copied", CopySource=source)
 
 
-def test_the_owner_of_a_shared_volume_cannot_give_permissions_to_other_accounts_users(tenants, clients):
+def test_the_owner_of_a_shared_volume_cannot_give_permissions_to_other_accounts_users(
+    tenants, clients
+):
     # Red and Crimson share a volume. It belongs to Red, whose account was created first.
     iam, name = boto(tenants.endpoint, keys_of(CRIMSON), service="iam"), new_name("poor")
     iam.create_user(UserName=name)

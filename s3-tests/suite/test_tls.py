@@ -36,7 +36,9 @@ def install(folder, name):
 
 
 def section(name, folder):
-    return f'[{name}.tls]\ncert_file = "{folder / "shown.pem"}"\nkey_file = "{folder / "shown.key"}"\n'
+    return (
+        f'[{name}.tls]\ncert_file = "{folder / "shown.pem"}"\nkey_file = "{folder / "shown.key"}"\n'
+    )
 
 
 def trusting(**versions):
@@ -57,10 +59,15 @@ def handshake(port, context):
 @pytest.fixture(scope="module")
 def secured(tmp_path_factory):
     from harness.server import Server
+
     folder = tmp_path_factory.mktemp("secured")
     install(folder, "one")
     audit = folder / "audit.json"
-    server = Server(folder / "server", config=section("gateway", folder) + f'[log]\naudit = "{audit}"\n[gateway]\naccess_log_roll = "1s"\n')
+    server = Server(
+        folder / "server",
+        config=section("gateway", folder)
+        + f'[log]\naudit = "{audit}"\n[gateway]\naccess_log_roll = "1s"\n',
+    )
     server.endpoint = server.endpoint.replace("http://127.0.0.1", "https://localhost")
     server.start().wait_ready()
     yield server
@@ -81,13 +88,17 @@ def test_clients_that_trust_the_authority_work(secured, s3):
     upload = s3.create_multipart_upload(Bucket=name, Key="m")["UploadId"]
     part = s3.upload_part(Bucket=name, Key="m", UploadId=upload, PartNumber=1, Body=body)
     parts = {"Parts": [{"PartNumber": 1, "ETag": part["ETag"]}]}
-    done = s3.complete_multipart_upload(Bucket=name, Key="m", UploadId=upload, MultipartUpload=parts)
+    done = s3.complete_multipart_upload(
+        Bucket=name, Key="m", UploadId=upload, MultipartUpload=parts
+    )
     assert done["Location"] == f"{secured.endpoint}/{name}/m"
     url = s3.generate_presigned_url("get_object", Params={"Bucket": name, "Key": "m"})
     assert url.startswith("https://")
     command = ["aws", "s3", "cp", f"s3://{name}/m", "-", "--quiet"]
     env = {**environment(secured.endpoint, keys_of(ALICE)), "AWS_CA_BUNDLE": str(AUTHORITY)}
-    assert subprocess.run(command, env=env, capture_output=True, timeout=60, check=True).stdout == body
+    assert (
+        subprocess.run(command, env=env, capture_output=True, timeout=60, check=True).stdout == body
+    )
 
 
 def test_a_client_that_does_not_trust_the_authority_disconnects(secured):
@@ -99,7 +110,9 @@ def test_requests_without_tls_are_refused(secured):
     with socket.create_connection(("127.0.0.1", secured.s3_port), timeout=10) as plain:
         plain.sendall(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
         answer = b"".join(iter(lambda: plain.recv(4096), b""))
-    assert answer.startswith(b"HTTP/1.1 400 ") and answer.endswith(b"This port requires TLS. Use an https:// URL.\n"), answer
+    assert answer.startswith(b"HTTP/1.1 400 ") and answer.endswith(
+        b"This port requires TLS. Use an https:// URL.\n"
+    ), answer
     # Data that is neither TLS nor HTTP must not crash the server.
     for noise in (b"\x16\x03\x01\x00\x05hello", b"\x16" + b"\xff" * 70000, b"\x00" * 10):
         with socket.create_connection(("127.0.0.1", secured.s3_port), timeout=10) as plain:
@@ -127,7 +140,10 @@ def test_only_tls_1_2_and_1_3_are_accepted(secured):
 
 def get(secured, path, context):
     import http.client
-    connection = http.client.HTTPSConnection("localhost", secured.s3_port, context=context, timeout=10)
+
+    connection = http.client.HTTPSConnection(
+        "localhost", secured.s3_port, context=context, timeout=10
+    )
     connection.request("GET", path)
     return connection.getresponse().status
 
@@ -136,7 +152,12 @@ def test_policies_can_require_a_tls_version(secured, s3):
     name = new_name()
     s3.create_bucket(Bucket=name)
     s3.put_object(Bucket=name, Key="k", Body=b"x")
-    everybody = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": f"arn:aws:s3:::{name}/*"}
+    everybody = {
+        "Effect": "Allow",
+        "Principal": "*",
+        "Action": "s3:GetObject",
+        "Resource": f"arn:aws:s3:::{name}/*",
+    }
 
     def allow(**condition):
         policy = {"Version": "2012-10-17", "Statement": [{**everybody, "Condition": condition}]}
@@ -158,16 +179,30 @@ def test_access_logs_contain_version_and_cipher(secured, s3):
     source, target = new_name(), new_name("logs")
     for name in (source, target):
         s3.create_bucket(Bucket=name)
-    delivery = {"Effect": "Allow", "Principal": {"Service": "logging.s3.amazonaws.com"}, "Action": "s3:PutObject",
-                "Resource": f"arn:aws:s3:::{target}/*"}
-    s3.put_bucket_policy(Bucket=target, Policy=json.dumps({"Version": "2012-10-17", "Statement": [delivery]}))
-    s3.put_bucket_logging(Bucket=source, BucketLoggingStatus={"LoggingEnabled": {"TargetBucket": target, "TargetPrefix": ""}})
+    delivery = {
+        "Effect": "Allow",
+        "Principal": {"Service": "logging.s3.amazonaws.com"},
+        "Action": "s3:PutObject",
+        "Resource": f"arn:aws:s3:::{target}/*",
+    }
+    s3.put_bucket_policy(
+        Bucket=target, Policy=json.dumps({"Version": "2012-10-17", "Statement": [delivery]})
+    )
+    s3.put_bucket_logging(
+        Bucket=source,
+        BucketLoggingStatus={"LoggingEnabled": {"TargetBucket": target, "TargetPrefix": ""}},
+    )
 
     def line():
         s3.list_objects_v2(Bucket=source)
         logs = s3.list_objects_v2(Bucket=target).get("Contents", [])
-        texts = [s3.get_object(Bucket=target, Key=log["Key"])["Body"].read().decode() for log in logs]
-        return next((line for text in texts for line in text.splitlines() if "REST.GET.BUCKET" in line), None)
+        texts = [
+            s3.get_object(Bucket=target, Key=log["Key"])["Body"].read().decode() for log in logs
+        ]
+        return next(
+            (line for text in texts for line in text.splitlines() if "REST.GET.BUCKET" in line),
+            None,
+        )
 
     line = wait_until(line, 30, "the access log contains a request")
     fields = line.split(" SigV4 ")[1].split()
@@ -186,12 +221,19 @@ def open_secured(server):
 @pytest.mark.parametrize("under_tls", [True, False], ids=["tls", "clear"])
 def test_clients_that_read_nothing_do_not_block_others(new_server, tmp_path, under_tls):
     install(tmp_path, "one")
-    server = new_server(config='[gateway]\nmax_connections = 4\nidle_timeout = "2s"\n' + (section("gateway", tmp_path) if under_tls else ""))
+    server = new_server(
+        config='[gateway]\nmax_connections = 4\nidle_timeout = "2s"\n'
+        + (section("gateway", tmp_path) if under_tls else "")
+    )
     server.start().wait_ready()
     request = b"GET /no-such-bucket/k HTTP/1.1\r\nHost: localhost\r\n\r\n"
     deaf = []
     for _ in range(4):
-        peer = open_secured(server) if under_tls else socket.create_connection(("127.0.0.1", server.s3_port), timeout=30)
+        peer = (
+            open_secured(server)
+            if under_tls
+            else socket.create_connection(("127.0.0.1", server.s3_port), timeout=30)
+        )
         peer.settimeout(0.5)
         with contextlib.suppress(OSError):
             while True:
@@ -205,6 +247,7 @@ def test_clients_that_read_nothing_do_not_block_others(new_server, tmp_path, und
             with socket.create_connection(("127.0.0.1", server.s3_port), timeout=2) as peer:
                 peer.sendall(b"GET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
                 return peer.recv(8) == b"HTTP/1.1"
+
     wait_until(serves, 30, "the server accepts another connection")
     for peer in deaf:
         peer.close()
@@ -217,11 +260,17 @@ def test_buffered_responses_are_complete_when_the_server_stops(new_server, tmp_p
     server.start().wait_ready()
     body = os.urandom(5 << 20)
     monkeypatch.setenv("AWS_CA_BUNDLE", str(AUTHORITY))
-    s3 = boto(server.endpoint.replace("http://127.0.0.1", "https://localhost"), keys_of(ALICE), signature_version="s3v4")
+    s3 = boto(
+        server.endpoint.replace("http://127.0.0.1", "https://localhost"),
+        keys_of(ALICE),
+        signature_version="s3v4",
+    )
     name = new_name()
     s3.create_bucket(Bucket=name)
     s3.put_object(Bucket=name, Key="k", Body=body)
-    path = s3.generate_presigned_url("get_object", Params={"Bucket": name, "Key": "k"}).split("/", 3)[3]
+    path = s3.generate_presigned_url("get_object", Params={"Bucket": name, "Key": "k"}).split(
+        "/", 3
+    )[3]
     # The goal is to stop the server while only the tail of a response is still buffered in the TLS
     # layer. The kernel buffers a few megabytes and TLS another 64 KiB, so with sizes 48 KiB apart,
     # at least one response hits this case.
@@ -230,12 +279,15 @@ def test_buffered_responses_are_complete_when_the_server_stops(new_server, tmp_p
     for size in sizes:
         # Send the request at once, because the server closes idle connections after a short time.
         readers.append(open_secured(server))
-        readers[-1].sendall(f"GET /{path} HTTP/1.1\r\nHost: localhost:{server.s3_port}\r\nRange: bytes=0-{size - 1}\r\n\r\n".encode())
+        readers[-1].sendall(
+            f"GET /{path} HTTP/1.1\r\nHost: localhost:{server.s3_port}\r\nRange: bytes=0-{size - 1}\r\n\r\n".encode()
+        )
 
     def is_quiet():
         before = audit.stat().st_size
         time.sleep(0.5)  # If the audit log does not grow for this long, the server is idle.
         return audit.stat().st_size == before and b"GetObject" in audit.read_bytes()
+
     wait_until(is_quiet, 30, "the server has sent as much as it can")
     server.signal(signal.SIGTERM)
 
@@ -245,6 +297,7 @@ def test_buffered_responses_are_complete_when_the_server_stops(new_server, tmp_p
             while piece := reader.recv(1 << 16):
                 pieces.append(piece)
         return b"".join(pieces).split(b"\r\n\r\n", 1)[1]
+
     with concurrent.futures.ThreadPoolExecutor(8) as threads:
         got = list(threads.map(read, readers))
     assert [len(answer) for answer in got] == list(sizes)
@@ -258,15 +311,25 @@ def test_a_renewed_certificate_is_used_without_a_restart(new_server, tmp_path):
     server.start().wait_ready()
     assert handshake(server.s3_port, trusting())[1] == "one"
     shutil.copy(PAIRS / "two.pem", tmp_path / "shown.pem")
-    wait_until(lambda: "still using the previous certificate" in server.log.read_text(), 30, "the server refuses the certificate without its key")
+    wait_until(
+        lambda: "still using the previous certificate" in server.log.read_text(),
+        30,
+        "the server refuses the certificate without its key",
+    )
     assert handshake(server.s3_port, trusting())[1] == "one"
     install(tmp_path, "two")
-    wait_until(lambda: handshake(server.s3_port, trusting())[1] == "two", 30, "the server uses the new certificate")
+    wait_until(
+        lambda: handshake(server.s3_port, trusting())[1] == "two",
+        30,
+        "the server uses the new certificate",
+    )
 
 
 def ended(server, why):
     """Starts a server that must fail with this message, and returns its exit code."""
-    done = subprocess.run(server.command, env={**os.environ, **server.env}, capture_output=True, text=True, timeout=60)
+    done = subprocess.run(
+        server.command, env={**os.environ, **server.env}, capture_output=True, text=True, timeout=60
+    )
     assert why in done.stderr and "panicked" not in done.stderr, done.stderr
     return done.returncode
 
@@ -274,9 +337,14 @@ def ended(server, why):
 def test_a_server_does_not_start_with_an_unusable_certificate(new_server, tmp_path):
     install(tmp_path, "one")
     key = tmp_path / "shown.key"
-    for spoil, why in ((lambda: key.chmod(0o644), "readable by others"),
-                       (lambda: (key.write_bytes((PAIRS / "two.key").read_bytes()), key.chmod(0o600)), "private key cannot be used"),
-                       (key.unlink, "No such file")):
+    for spoil, why in (
+        (lambda: key.chmod(0o644), "readable by others"),
+        (
+            lambda: (key.write_bytes((PAIRS / "two.key").read_bytes()), key.chmod(0o600)),
+            "private key cannot be used",
+        ),
+        (key.unlink, "No such file"),
+    ):
         spoil()
         assert ended(new_server(config=section("gateway", tmp_path)), why) == 1
     half = new_server(config=f'[gateway.tls]\ncert_file = "{tmp_path / "shown.pem"}"\n')
@@ -290,18 +358,37 @@ def test_administration_works_over_tls(new_server, tmp_path):
     server.start()
 
     def status(endpoint=server.admin, **env):
-        env = {**os.environ, "AWS_ACCESS_KEY_ID": ROOT_KEYS[0], "AWS_SECRET_ACCESS_KEY": ROOT_KEYS[1], **env}
-        return subprocess.run([server.binary, "admin", "--endpoint", endpoint, "status"], env=env, capture_output=True,
-                              text=True, timeout=60)
+        env = {
+            **os.environ,
+            "AWS_ACCESS_KEY_ID": ROOT_KEYS[0],
+            "AWS_SECRET_ACCESS_KEY": ROOT_KEYS[1],
+            **env,
+        }
+        return subprocess.run(
+            [server.binary, "admin", "--endpoint", endpoint, "status"],
+            env=env,
+            capture_output=True,
+            text=True,
+            timeout=60,
+        )
 
-    healthy = wait_until(lambda: (run := status(TRIOXIDE_CA_FILE=str(AUTHORITY))).returncode == 0 and run, 60, "the admin listener responds")
+    healthy = wait_until(
+        lambda: (run := status(TRIOXIDE_CA_FILE=str(AUTHORITY))).returncode == 0 and run,
+        60,
+        "the admin listener responds",
+    )
     assert "healthy" in healthy.stdout.lower() or "ready" in healthy.stdout.lower(), healthy.stdout
     # If the endpoint or the protocol is wrong, the error says what to use instead.
     s3 = server.endpoint.replace("127.0.0.1", "localhost")
-    for endpoint, told in ((server.admin, "certificate from an unknown authority: add the authority's certificate with --ca-file FILE"),
-                           (server.admin.replace("https:", "http:"), f"speaks TLS: use --endpoint {server.admin}"),
-                           (s3.replace("http:", "https:"), f"does not speak TLS: use --endpoint {s3}"),
-                           (s3, "is an S3 endpoint, not an admin listener: the admin port is 19878")):
+    for endpoint, told in (
+        (
+            server.admin,
+            "certificate from an unknown authority: add the authority's certificate with --ca-file FILE",
+        ),
+        (server.admin.replace("https:", "http:"), f"speaks TLS: use --endpoint {server.admin}"),
+        (s3.replace("http:", "https:"), f"does not speak TLS: use --endpoint {s3}"),
+        (s3, "is an S3 endpoint, not an admin listener: the admin port is 19878"),
+    ):
         refused = status(endpoint)
         assert refused.returncode == 3 and not refused.stdout, refused
         assert told in refused.stderr and refused.stderr.count("\n") == 1, refused.stderr

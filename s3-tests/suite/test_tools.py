@@ -25,9 +25,19 @@ def run(server, tmp_path):
     env["HOME"] = str(tmp_path)
 
     def run(*words, check=True, **more):
-        done = subprocess.run([str(word) for word in words], env={**env, **more}, cwd=tmp_path, capture_output=True, text=True, timeout=110)
-        assert not check or done.returncode == 0, f"{words}: {done.stdout[-2000:]} {done.stderr[-2000:]}"
+        done = subprocess.run(
+            [str(word) for word in words],
+            env={**env, **more},
+            cwd=tmp_path,
+            capture_output=True,
+            text=True,
+            timeout=110,
+        )
+        assert not check or done.returncode == 0, (
+            f"{words}: {done.stdout[-2000:]} {done.stderr[-2000:]}"
+        )
         return done.stdout
+
     return run
 
 
@@ -50,8 +60,13 @@ def same(one, other):
     stack = [comparison]
     while stack:
         part = stack.pop()
-        assert not part.left_only and not part.right_only and not part.funny_files, (part.left_only, part.right_only)
-        _, mismatch, errors = filecmp.cmpfiles(part.left, part.right, part.common_files, shallow=False)
+        assert not part.left_only and not part.right_only and not part.funny_files, (
+            part.left_only,
+            part.right_only,
+        )
+        _, mismatch, errors = filecmp.cmpfiles(
+            part.left, part.right, part.common_files, shallow=False
+        )
         assert not mismatch and not errors, mismatch
         stack += part.subdirs.values()
 
@@ -64,7 +79,14 @@ def test_aws_cli_copies_a_tree_there_and_back(run, bucket, tree, tmp_path):
     same(tree, tmp_path / "back")
     # Nothing has changed, so nothing is copied.
     assert run("aws", "s3", "sync", tree, f"s3://{bucket}/tree/", "--size-only").strip() == ""
-    run("aws", "s3", "mv", "--no-progress", f"s3://{bucket}/tree/large.bin", f"s3://{bucket}/moved.bin")
+    run(
+        "aws",
+        "s3",
+        "mv",
+        "--no-progress",
+        f"s3://{bucket}/tree/large.bin",
+        f"s3://{bucket}/moved.bin",
+    )
     run("aws", "s3", "rm", "--recursive", f"s3://{bucket}/tree/")
     assert run("aws", "s3", "ls", "--recursive", f"s3://{bucket}/").split()[-1] == "moved.bin"
     run("aws", "s3", "rb", "--force", f"s3://{bucket}")
@@ -72,22 +94,48 @@ def test_aws_cli_copies_a_tree_there_and_back(run, bucket, tree, tmp_path):
 
 @pytest.mark.parametrize("algorithm", ["CRC32", "SHA1", "SHA256"])
 def test_aws_cli_can_verify_checksums(run, bucket, tree, algorithm):
-    run("aws", "s3", "cp", "--no-progress", "--checksum-algorithm", algorithm, tree / "large.bin", f"s3://{bucket}/large")
-    run("aws", "s3", "cp", "--no-progress", "--checksum-mode", "ENABLED", f"s3://{bucket}/large", "back.bin")
+    run(
+        "aws",
+        "s3",
+        "cp",
+        "--no-progress",
+        "--checksum-algorithm",
+        algorithm,
+        tree / "large.bin",
+        f"s3://{bucket}/large",
+    )
+    run(
+        "aws",
+        "s3",
+        "cp",
+        "--no-progress",
+        "--checksum-mode",
+        "ENABLED",
+        f"s3://{bucket}/large",
+        "back.bin",
+    )
 
 
 def test_aws_cli_prints_our_errors(run, server, bucket, tmp_path):
     env = {**environment(server.endpoint, keys_of(ALICE)), "HOME": str(tmp_path)}
-    done = subprocess.run(["aws", "s3api", "get-object", "--bucket", bucket, "--key", "absent", "out"], env=env, cwd=tmp_path,
-                          capture_output=True, text=True, timeout=60)
+    done = subprocess.run(
+        ["aws", "s3api", "get-object", "--bucket", bucket, "--key", "absent", "out"],
+        env=env,
+        cwd=tmp_path,
+        capture_output=True,
+        text=True,
+        timeout=60,
+    )
     assert done.returncode != 0 and "(NoSuchKey)" in done.stderr, done.stderr
 
 
 def test_s3cmd_makes_a_round_trip(run, server, bucket, tree, tmp_path):
     host = server.endpoint.removeprefix("http://")
     config = tmp_path / "s3cfg"
-    config.write_text(f"[default]\naccess_key = {ALICE.access_key}\nsecret_key = {ALICE.secret_key}\nhost_base = {host}\nhost_bucket = {host}\n"
-                      "use_https = False\nsignature_v2 = False\nmultipart_chunk_size_mb = 5\n")
+    config.write_text(
+        f"[default]\naccess_key = {ALICE.access_key}\nsecret_key = {ALICE.secret_key}\nhost_base = {host}\nhost_bucket = {host}\n"
+        "use_https = False\nsignature_v2 = False\nmultipart_chunk_size_mb = 5\n"
+    )
     s3cmd = ["s3cmd", "-c", config, "--no-progress"]
     run(*s3cmd, "put", "--recursive", f"{tree}/", f"s3://{bucket}/tree/")
     run(*s3cmd, "sync", f"s3://{bucket}/tree/", "back/")
@@ -101,14 +149,23 @@ def test_s3cmd_makes_a_round_trip(run, server, bucket, tree, tmp_path):
 
 @needs("rclone")
 def test_rclone_makes_a_round_trip(run, server, bucket, tree, tmp_path):
-    remote = {"RCLONE_CONFIG": os.devnull, "RCLONE_CONFIG_T_TYPE": "s3", "RCLONE_CONFIG_T_PROVIDER": "Other", "RCLONE_CONFIG_T_ENV_AUTH": "true",
-              "RCLONE_CONFIG_T_ENDPOINT": server.endpoint, "RCLONE_CONFIG_T_REGION": "us-east-1", "RCLONE_S3_CHUNK_SIZE": "5M",
-              "RCLONE_S3_UPLOAD_CUTOFF": "8M"}
+    remote = {
+        "RCLONE_CONFIG": os.devnull,
+        "RCLONE_CONFIG_T_TYPE": "s3",
+        "RCLONE_CONFIG_T_PROVIDER": "Other",
+        "RCLONE_CONFIG_T_ENV_AUTH": "true",
+        "RCLONE_CONFIG_T_ENDPOINT": server.endpoint,
+        "RCLONE_CONFIG_T_REGION": "us-east-1",
+        "RCLONE_S3_CHUNK_SIZE": "5M",
+        "RCLONE_S3_UPLOAD_CUTOFF": "8M",
+    }
     run("rclone", "copy", tree, f"t:{bucket}/tree", **remote)
     run("rclone", "check", tree, f"t:{bucket}/tree", "--download", **remote)
     run("rclone", "copy", f"t:{bucket}/tree", "back", **remote)
     same(tree, tmp_path / "back")
-    assert len(run("rclone", "lsf", "-R", "--files-only", f"t:{bucket}", **remote).splitlines()) == 61
+    assert (
+        len(run("rclone", "lsf", "-R", "--files-only", f"t:{bucket}", **remote).splitlines()) == 61
+    )
     run("rclone", "purge", f"t:{bucket}/tree", **remote)
 
 
@@ -136,16 +193,26 @@ def test_aws_cli_copies_a_source_tree_and_two_gibibytes(run, server, bucket, tmp
     env = {**environment(server.endpoint, keys_of(ALICE)), "HOME": str(tmp_path)}
 
     def aws(*words):
-        done = subprocess.run(["aws", "s3", *map(str, words)], env=env, cwd=tmp_path, capture_output=True, text=True, timeout=1500)
+        done = subprocess.run(
+            ["aws", "s3", *map(str, words)],
+            env=env,
+            cwd=tmp_path,
+            capture_output=True,
+            text=True,
+            timeout=1500,
+        )
         assert done.returncode == 0, done.stderr[-2000:]
         return done.stdout
+
     aws("cp", "--recursive", "--no-progress", "--no-follow-symlinks", tree, f"s3://{bucket}/tree/")
     aws("cp", "--recursive", "--no-progress", f"s3://{bucket}/tree/", "back")
     files = [path for path in tree.rglob("*") if path.is_file() and not path.is_symlink()]
     assert len(files) >= 3000
     for path in files:
         if not any(parent.is_symlink() for parent in path.parents):
-            assert filecmp.cmp(path, tmp_path / "back" / path.relative_to(tree), shallow=False), path
+            assert filecmp.cmp(path, tmp_path / "back" / path.relative_to(tree), shallow=False), (
+                path
+            )
     large = tmp_path / "large"
     with open(large, "wb") as file:
         for _ in range(256):

@@ -27,9 +27,19 @@ class Site:
 
     def allow(self, *actions, prefix=""):
         resources = [f"arn:aws:s3:::{self.bucket}/{prefix}*", f"arn:aws:s3:::{self.bucket}"]
-        statements = [{"Effect": "Allow", "Principal": "*", "Action": f"s3:{action}", "Resource": resources[action == "ListBucket"]}
-                      for action in actions]
-        self.client.put_bucket_policy(Bucket=self.bucket, Policy=json.dumps({"Version": "2012-10-17", "Statement": statements}))
+        statements = [
+            {
+                "Effect": "Allow",
+                "Principal": "*",
+                "Action": f"s3:{action}",
+                "Resource": resources[action == "ListBucket"],
+            }
+            for action in actions
+        ]
+        self.client.put_bucket_policy(
+            Bucket=self.bucket,
+            Policy=json.dumps({"Version": "2012-10-17", "Statement": statements}),
+        )
         return self
 
     def put(self, key, body=b"", **more):
@@ -45,7 +55,11 @@ class Site:
             names = {name.replace("_", "-"): value for name, value in headers.items()}
             connection.request(method, path, headers={"Host": host or self.host, **names})
             answer = connection.getresponse()
-            return Answer(answer.status, {name.lower(): value for name, value in answer.getheaders()}, answer.read())
+            return Answer(
+                answer.status,
+                {name.lower(): value for name, value in answer.getheaders()},
+                answer.read(),
+            )
         finally:
             connection.close()
 
@@ -60,13 +74,21 @@ class Answer:
     def is_page(self, status, code):
         """Checks that the response is an error page in S3's format, and returns its text."""
         text = self.body.decode()
-        assert self.status == status and self.headers["content-type"] == "text/html; charset=utf-8", self
-        assert self.headers["x-amz-error-code"] == code and f"<title>{status} " in text and f"<li>Code: {code}</li>" in text, self
+        assert (
+            self.status == status and self.headers["content-type"] == "text/html; charset=utf-8"
+        ), self
+        assert (
+            self.headers["x-amz-error-code"] == code
+            and f"<title>{status} " in text
+            and f"<li>Code: {code}</li>" in text
+        ), self
         assert f"<li>RequestId: {self.headers['x-amz-request-id']}</li>" in text
         return text
 
     def sends(self, status, location):
-        assert (self.status, self.headers.get("location"), self.body) == (status, location, b""), self
+        assert (self.status, self.headers.get("location"), self.body) == (status, location, b""), (
+            self
+        )
 
 
 @pytest.fixture(scope="module")
@@ -99,12 +121,26 @@ def test_a_folder_returns_its_index_document(site):
     site.put("docs/index.html", b"docs")
     site.put("docs/a b.txt", b"text", ContentType="text/plain", CacheControl="no-cache")
     home = site.ask("/")
-    assert (home.status, home.body, home.headers["content-type"], home.headers["x-amz-meta-a"]) == (200, b"<h1>home</h1>", "text/html", "1")
+    assert (home.status, home.body, home.headers["content-type"], home.headers["x-amz-meta-a"]) == (
+        200,
+        b"<h1>home</h1>",
+        "text/html",
+        "1",
+    )
     assert site.ask("/docs/").body == b"docs"
     text = site.ask("/docs/a%20b.txt?versionId=ignored&x=1")
-    assert (text.body, text.headers["content-type"], text.headers["cache-control"]) == (b"text", "text/plain", "no-cache")
+    assert (text.body, text.headers["content-type"], text.headers["cache-control"]) == (
+        b"text",
+        "text/plain",
+        "no-cache",
+    )
     head = site.ask("/docs/a%20b.txt", "HEAD")
-    assert (head.status, head.body, head.headers["content-length"], head.headers["etag"]) == (200, b"", "4", text.headers["etag"])
+    assert (head.status, head.body, head.headers["content-length"], head.headers["etag"]) == (
+        200,
+        b"",
+        "4",
+        text.headers["etag"],
+    )
 
 
 def test_a_folder_without_its_slash_redirects_to_the_folder(site):
@@ -146,7 +182,10 @@ def test_error_pages_escape_the_key(site):
     site.allow("GetObject", "ListBucket")
     script = "<script>alert('&\")</script>"
     page = site.ask("/" + quote(script)).is_page(404, "NoSuchKey")
-    assert "<script>" not in page and "<li>Key: &lt;script&gt;alert(&#39;&amp;&quot;)&lt;/script&gt;</li>" in page
+    assert (
+        "<script>" not in page
+        and "<li>Key: &lt;script&gt;alert(&#39;&amp;&quot;)&lt;/script&gt;</li>" in page
+    )
 
 
 @pytest.mark.parametrize("method", ["PUT", "POST", "DELETE", "OPTIONS"])
@@ -158,9 +197,20 @@ def test_a_website_only_supports_get_and_head(site, method):
 
 
 def test_the_host_selects_the_bucket(site):
-    for host in (f"{site.bucket}.{DOMAIN}", f"{site.bucket}.{DOMAIN.upper()}:80", site.bucket, f"{site.bucket}:{site.port}"):
+    for host in (
+        f"{site.bucket}.{DOMAIN}",
+        f"{site.bucket}.{DOMAIN.upper()}:80",
+        site.bucket,
+        f"{site.bucket}:{site.port}",
+    ):
         assert site.ask(host=host).body == b"<h1>home</h1>", host
-    for host in (f"127.0.0.1:{site.port}", DOMAIN, f"other.{site.bucket}", "localhost", "no_bucket"):
+    for host in (
+        f"127.0.0.1:{site.port}",
+        DOMAIN,
+        f"other.{site.bucket}",
+        "localhost",
+        "no_bucket",
+    ):
         site.ask(host=host).is_page(404, "NoSuchBucket")
     # The S3 listener does not serve websites.
     path = urlsplit(site.server.endpoint)
@@ -181,7 +231,11 @@ def test_an_error_document_is_returned_with_the_status_of_the_error(site):
     site.put("errors/all.html", b"sorry", ContentType="text/html")
     for path in ("/absent", "/absent/"):
         answer = site.ask(path, Range="bytes=1-2")
-        assert (answer.status, answer.body, answer.headers["content-type"]) == (403, b"sorry", "text/html"), answer
+        assert (answer.status, answer.body, answer.headers["content-type"]) == (
+            403,
+            b"sorry",
+            "text/html",
+        ), answer
     site.allow("GetObject", "ListBucket")
     assert site.ask("/absent").status == 404
     head = site.ask("/absent", "HEAD")
@@ -192,7 +246,10 @@ def test_an_error_document_is_returned_with_the_status_of_the_error(site):
     assert (answer.status, answer.body, answer.headers.get("location")) == (404, b"sorry", None)
     site.client.delete_object(Bucket=site.bucket, Key="errors/all.html")
     page = site.ask("/absent").is_page(404, "NoSuchKey")
-    assert "An Error Occurred While Attempting to Retrieve a Custom Error Document" in page and "<li>Key: errors/all.html</li>" in page
+    assert (
+        "An Error Occurred While Attempting to Retrieve a Custom Error Document" in page
+        and "<li>Key: errors/all.html</li>" in page
+    )
 
 
 def test_a_website_can_redirect_all_requests(empty):
@@ -206,12 +263,29 @@ def test_a_website_can_redirect_all_requests(empty):
 def test_routing_rules_can_match_prefixes_and_errors(site):
     site.allow("GetObject", "ListBucket")
     site.put("docs/there", b"x")
-    site.set(**INDEX, ErrorDocument={"Key": "index.html"}, RoutingRules=[
-        {"Condition": {"KeyPrefixEquals": "docs/"}, "Redirect": {"ReplaceKeyPrefixWith": "documents/"}},
-        {"Condition": {"KeyPrefixEquals": "pics/", "HttpErrorCodeReturnedEquals": "404"}, "Redirect": {
-            "HostName": "pics.example", "Protocol": "https", "HttpRedirectCode": "307", "ReplaceKeyWith": "gone?why=1"}},
-        {"Condition": {"HttpErrorCodeReturnedEquals": "404"}, "Redirect": {"ReplaceKeyPrefixWith": "#!/"}},
-    ])
+    site.set(
+        **INDEX,
+        ErrorDocument={"Key": "index.html"},
+        RoutingRules=[
+            {
+                "Condition": {"KeyPrefixEquals": "docs/"},
+                "Redirect": {"ReplaceKeyPrefixWith": "documents/"},
+            },
+            {
+                "Condition": {"KeyPrefixEquals": "pics/", "HttpErrorCodeReturnedEquals": "404"},
+                "Redirect": {
+                    "HostName": "pics.example",
+                    "Protocol": "https",
+                    "HttpRedirectCode": "307",
+                    "ReplaceKeyWith": "gone?why=1",
+                },
+            },
+            {
+                "Condition": {"HttpErrorCodeReturnedEquals": "404"},
+                "Redirect": {"ReplaceKeyPrefixWith": "#!/"},
+            },
+        ],
+    )
     site.ask("/docs/there").sends(301, f"http://{site.host}/documents/there")
     site.ask("/pics/cat").sends(307, "https://pics.example/gone?why=1")
     site.ask("/a b".replace(" ", "%20")).sends(301, f"http://{site.host}/#!/a%20b")
@@ -220,7 +294,9 @@ def test_routing_rules_can_match_prefixes_and_errors(site):
 
 
 def test_a_routing_rule_without_a_condition_matches_every_request(site):
-    site.set(**INDEX, RoutingRules=[{"Redirect": {"HostName": "h.example", "HttpRedirectCode": "302"}}])
+    site.set(
+        **INDEX, RoutingRules=[{"Redirect": {"HostName": "h.example", "HttpRedirectCode": "302"}}]
+    )
     site.ask("/any").sends(302, "http://h.example/any")
 
 
@@ -236,13 +312,28 @@ def test_an_object_can_redirect_visitors(site):
     site.ask("/old", If_None_Match=etag).sends(301, "/new place")
     site.ask("/old", If_Match='"00000000000000000000000000000000"').sends(301, "/new place")
     # The S3 API returns the object itself, with the redirect in a header.
-    assert site.client.get_object(Bucket=site.bucket, Key="old")["WebsiteRedirectLocation"] == "/new place"
+    assert (
+        site.client.get_object(Bucket=site.bucket, Key="old")["WebsiteRedirectLocation"]
+        == "/new place"
+    )
     # A copy does not inherit the redirect. The copy request can set a new one.
-    site.client.copy_object(Bucket=site.bucket, Key="copy", CopySource={"Bucket": site.bucket, "Key": "old"})
+    site.client.copy_object(
+        Bucket=site.bucket, Key="copy", CopySource={"Bucket": site.bucket, "Key": "old"}
+    )
     assert site.ask("/copy").status == 200
-    site.client.copy_object(Bucket=site.bucket, Key="copy", CopySource={"Bucket": site.bucket, "Key": "old"}, WebsiteRedirectLocation="/x")
+    site.client.copy_object(
+        Bucket=site.bucket,
+        Key="copy",
+        CopySource={"Bucket": site.bucket, "Key": "old"},
+        WebsiteRedirectLocation="/x",
+    )
     site.ask("/copy").sends(301, "/x")
-    site.client.copy_object(Bucket=site.bucket, Key="copy", CopySource={"Bucket": site.bucket, "Key": "copy"}, WebsiteRedirectLocation="/y")
+    site.client.copy_object(
+        Bucket=site.bucket,
+        Key="copy",
+        CopySource={"Bucket": site.bucket, "Key": "copy"},
+        WebsiteRedirectLocation="/y",
+    )
     site.ask("/copy").sends(301, "/y")
 
 
@@ -250,20 +341,36 @@ def test_browsers_read_ranges_and_revalidate(site):
     body = bytes(range(256)) * 4000
     site.put("video", body)
     part = site.ask("/video", Range="bytes=1000-1999")
-    assert (part.status, part.body, part.headers["content-range"]) == (206, body[1000:2000], f"bytes 1000-1999/{len(body)}")
+    assert (part.status, part.body, part.headers["content-range"]) == (
+        206,
+        body[1000:2000],
+        f"bytes 1000-1999/{len(body)}",
+    )
     whole = site.ask("/video")
     assert whole.body == body
     again = site.ask("/video", If_None_Match=whole.headers["etag"])
     assert (again.status, again.body, again.headers["etag"]) == (304, b"", whole.headers["etag"])
-    site.ask("/video", If_Match='"00000000000000000000000000000000"').is_page(412, "PreconditionFailed")
+    site.ask("/video", If_Match='"00000000000000000000000000000000"').is_page(
+        412, "PreconditionFailed"
+    )
     site.ask("/video", Range="bytes=99999999-").is_page(416, "InvalidRange")
 
 
 def test_websites_support_cors(site):
-    rule = {"AllowedOrigins": ["http://page.example"], "AllowedMethods": ["GET"], "ExposeHeaders": ["ETag"]}
+    rule = {
+        "AllowedOrigins": ["http://page.example"],
+        "AllowedMethods": ["GET"],
+        "ExposeHeaders": ["ETag"],
+    }
     site.client.put_bucket_cors(Bucket=site.bucket, CORSConfiguration={"CORSRules": [rule]})
-    assert site.ask("/", Origin="http://page.example").headers["access-control-allow-origin"] == "http://page.example"
-    assert site.ask("/absent", Origin="http://page.example").headers["access-control-expose-headers"] == "ETag"
+    assert (
+        site.ask("/", Origin="http://page.example").headers["access-control-allow-origin"]
+        == "http://page.example"
+    )
+    assert (
+        site.ask("/absent", Origin="http://page.example").headers["access-control-expose-headers"]
+        == "ETag"
+    )
     assert "access-control-allow-origin" not in site.ask("/", Origin="http://other.example").headers
 
 
@@ -276,7 +383,9 @@ def test_websites_return_objects_with_sse_s3_but_not_with_customer_keys(site):
 
 def test_every_visit_has_one_audit_line(tmp_path, new_server):
     port, audit = free_port(), tmp_path / "audit.json"
-    server = new_server(config=f'[gateway]\nwebsite_addr = "127.0.0.1:{port}"\n\n[log]\naudit = "{audit}"\n')
+    server = new_server(
+        config=f'[gateway]\nwebsite_addr = "127.0.0.1:{port}"\n\n[log]\naudit = "{audit}"\n'
+    )
     server.start().wait_ready()
     site = Site(server, port, boto(server.endpoint, keys_of(ALICE)))
     site.ask("/some/key", host=site.bucket).is_page(404, "NoSuchWebsiteConfiguration")
@@ -284,4 +393,3 @@ def test_every_visit_has_one_audit_line(tmp_path, new_server):
     lines = [json.loads(line) for line in audit.read_text().splitlines()]
     [visit] = [line for line in lines if line.get("operation") == "Website"]
     assert (visit["bucket"], visit["key"], visit["status"]) == (site.bucket, "some/key", 404)
-

@@ -39,8 +39,11 @@ def start(podman, minio_images, tmp_path, monkeypatch):
     def run(path, server="minio", setup=None, port=9000, **variables):
         original, published = CHECKOUTS / path, free_port()
         document = yaml.safe_load(original.read_text())
-        services = {name: document["services"][name] | {"image": image}
-                    for name, image in zip((server, setup), minio_images) if name}
+        services = {
+            name: document["services"][name] | {"image": image}
+            for name, image in zip((server, setup), minio_images)
+            if name
+        }
         services[server]["ports"] = [f"127.0.0.1:{published}:{port}"]
         copy.write_text(yaml.safe_dump(document | {"services": services}))
         for name in (".env.example", ".env"):
@@ -52,8 +55,11 @@ def start(podman, minio_images, tmp_path, monkeypatch):
         podman.run("healthcheck", "run", podman.run("ps", "-q", "--filter", label).stdout.strip())
         # Clients use the names of the compose network, which this machine cannot resolve.
         resolve = socket.getaddrinfo
-        monkeypatch.setattr(socket, "getaddrinfo",
-                            lambda _host, _port, *rest: resolve("127.0.0.1", published, *rest))
+        monkeypatch.setattr(
+            socket,
+            "getaddrinfo",
+            lambda _host, _port, *rest: resolve("127.0.0.1", published, *rest),
+        )
 
     yield run
     podman.run("pod", "rm", "--all", "--force", "--time", "0")
@@ -83,16 +89,23 @@ def delete_all(s3, bucket):
 
 def copy_in_parts(s3, bucket, source):
     """Builds an object from a copied and an uploaded part, and aborts a second upload."""
+
     def begin():
         target = {"Bucket": bucket, "Key": source + ".parts"}
         return target | {"UploadId": s3.create_multipart_upload(**target)["UploadId"]}
 
     upload = begin()
-    s3.upload_part_copy(**upload, PartNumber=1, CopySource=f"{bucket}/{source}",
-                        CopySourceRange=f"bytes=0-{PART - 1}")
+    s3.upload_part_copy(
+        **upload,
+        PartNumber=1,
+        CopySource=f"{bucket}/{source}",
+        CopySourceRange=f"bytes=0-{PART - 1}",
+    )
     s3.upload_part(**upload, PartNumber=2, Body=SMALL)
-    parts = [{"PartNumber": part["PartNumber"], "ETag": part["ETag"]}
-             for part in s3.list_parts(**upload)["Parts"]]
+    parts = [
+        {"PartNumber": part["PartNumber"], "ETag": part["ETag"]}
+        for part in s3.list_parts(**upload)["Parts"]
+    ]
     s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
     assert read(s3, bucket, upload["Key"]) == LARGE[:PART] + SMALL
     s3.abort_multipart_upload(**begin())
@@ -101,9 +114,16 @@ def copy_in_parts(s3, bucket, source):
 
 def test_langfuse(start):
     start("langfuse/docker-compose.yml")
-    s3, public = (boto(url, ("minio", "miniosecret"), region="auto", signature_version="s3v4",
-                       request_checksum_calculation="when_required")
-                  for url in ("http://minio:9000", "http://localhost:9090"))
+    s3, public = (
+        boto(
+            url,
+            ("minio", "miniosecret"),
+            region="auto",
+            signature_version="s3v4",
+            request_checksum_calculation="when_required",
+        )
+        for url in ("http://minio:9000", "http://localhost:9090")
+    )
     s3.put_object(Bucket="langfuse", Key="events/1.json", Body=b"{}")
     assert listed(s3, "langfuse", "events/") == ["events/1.json"]
     s3.upload_fileobj(io.BytesIO(LARGE), "langfuse", "exports/1.csv")
@@ -112,8 +132,10 @@ def test_langfuse(start):
     # Its SDKs upload media with a link that fixes the type, the length and the checksum.
     media = {"Bucket": "langfuse", "Key": "media/1.png"}
     digest = base64.b64encode(hashlib.sha256(SMALL).digest()).decode()
-    link = public.generate_presigned_url("put_object", media | {
-        "ContentType": "image/png", "ContentLength": len(SMALL), "ChecksumSHA256": digest})
+    link = public.generate_presigned_url(
+        "put_object",
+        media | {"ContentType": "image/png", "ContentLength": len(SMALL), "ChecksumSHA256": digest},
+    )
     headers = {"content-type": "image/png", "x-amz-checksum-sha256": digest}
     assert http("PUT", link, body=SMALL, headers=headers).status == 200
     assert http("PUT", link, body=SMALL[::-1], headers=headers).status == 400
@@ -123,8 +145,13 @@ def test_langfuse(start):
 
 def test_supabase(start):
     keys = ("supa-storage", "secret1234")
-    start("supabase/docker/docker-compose.s3.yml", setup="minio-createbucket",
-          MINIO_ROOT_USER=keys[0], MINIO_ROOT_PASSWORD=keys[1], GLOBAL_S3_BUCKET="stub")
+    start(
+        "supabase/docker/docker-compose.s3.yml",
+        setup="minio-createbucket",
+        MINIO_ROOT_USER=keys[0],
+        MINIO_ROOT_PASSWORD=keys[1],
+        GLOBAL_S3_BUCKET="stub",
+    )
     s3 = boto("http://minio:9000", keys, region="stub", signature_version="s3v4")
     wait_until(lambda: s3.list_buckets()["Buckets"], 30, "the second container creates the bucket")
     key = "stub/avatars/my cat.png/1"
@@ -178,14 +205,19 @@ def test_plane(start, monkeypatch):
     # Plane's region is empty. boto3's own signers accept that, but those from awscrt do not.
     monkeypatch.setitem(AUTH_TYPE_MAPS, "s3v4", S3SigV4Auth)
     monkeypatch.setitem(AUTH_TYPE_MAPS, "s3v4-query", S3SigV4QueryAuth)
-    s3 = boto("http://localhost:9000", ("access-key", "secret-key"), region="",
-              signature_version="s3v4")
+    s3 = boto(
+        "http://localhost:9000", ("access-key", "secret-key"), region="", signature_version="s3v4"
+    )
     s3.head_bucket(Bucket="uploads")
 
     # The browser uploads with a form, from another origin. Plane sets no CORS rules.
     key, kind = "workspace/1-logo.png", {"Content-Type": "image/png"}
-    form = s3.generate_presigned_post("uploads", key, kind, [
-        {"bucket": "uploads"}, ["content-length-range", 1, len(SMALL)], kind, {"key": key}])
+    form = s3.generate_presigned_post(
+        "uploads",
+        key,
+        kind,
+        [{"bucket": "uploads"}, ["content-length-range", 1, len(SMALL)], kind, {"key": key}],
+    )
     page = {"origin": "http://localhost:3000"}
     asked = http("OPTIONS", form["url"], headers=page | {"access-control-request-method": "POST"})
     sent = http("POST", form["url"], headers=page, fields=form["fields"] | {"file": ("a", SMALL)})
@@ -195,8 +227,13 @@ def test_plane(start, monkeypatch):
     assert s3.head_object(Bucket="uploads", Key=key)["ContentType"] == "image/png"
     s3.copy_object(Bucket="uploads", Key="copy", CopySource=f"uploads/{key}")
     disposition = "inline; filename*=UTF-8''my%20logo.png"
-    shown = http("GET", s3.generate_presigned_url("get_object", {
-        "Bucket": "uploads", "Key": "copy", "ResponseContentDisposition": disposition}))
+    shown = http(
+        "GET",
+        s3.generate_presigned_url(
+            "get_object",
+            {"Bucket": "uploads", "Key": "copy", "ResponseContentDisposition": disposition},
+        ),
+    )
     assert (shown.data, shown.headers["content-disposition"]) == (SMALL, disposition)
     delete_all(s3, "uploads")
 
@@ -233,8 +270,9 @@ def test_loki(start):
 def test_tempo(start):
     start("tempo/example/docker-compose/distributed/docker-compose.yaml")
     client = minio.Minio("minio:9000", "tempo", "supersecret", secure=False)
-    data, meta, compacted = (f"single-tenant/1/{name}"
-                             for name in ("data.parquet", "meta.json", "meta.compacted.json"))
+    data, meta, compacted = (
+        f"single-tenant/1/{name}" for name in ("data.parquet", "meta.json", "meta.compacted.json")
+    )
     client.put_object("tempo", data, io.BytesIO(LARGE), -1, part_size=PART)
     client.put_object("tempo", meta, io.BytesIO(b"{}"), 2)
     [tenant] = client.list_objects("tempo", use_api_v1=True)

@@ -61,17 +61,35 @@ class Server:
         """Starts the server and waits until it is ready."""
         self._folder = pathlib.Path(tempfile.mkdtemp(prefix="trioxide-"))
         # Settings of the caller's own server must not affect this one.
-        env = {name: value for name, value in os.environ.items() if not name.startswith(("TRIOXIDE_", "MINIO_"))}
+        env = {
+            name: value
+            for name, value in os.environ.items()
+            if not name.startswith(("TRIOXIDE_", "MINIO_"))
+        }
         # The console has a fixed port, which the caller's own server may use.
         env["TRIOXIDE_CONSOLE_ADDR"] = "off"
         env.update(self._settings)
         env.update(
-            TRIOXIDE_ROOT_ACCESS_KEY=self.access_key, TRIOXIDE_ROOT_SECRET_KEY=self.secret_key, TRIOXIDE_GATEWAY_REGION=self.region,
-            TRIOXIDE_LOG_FORMAT="json", TRIOXIDE_LOG_LEVEL="info,openraft=warn")
-        command = [find_binary(), "server", "--data", self._data or self._folder / "data",
-                   "--s3-addr", "127.0.0.1:0", "--admin-addr", "127.0.0.1:0"]
+            TRIOXIDE_ROOT_ACCESS_KEY=self.access_key,
+            TRIOXIDE_ROOT_SECRET_KEY=self.secret_key,
+            TRIOXIDE_GATEWAY_REGION=self.region,
+            TRIOXIDE_LOG_FORMAT="json",
+            TRIOXIDE_LOG_LEVEL="info,openraft=warn",
+        )
+        command = [
+            find_binary(),
+            "server",
+            "--data",
+            self._data or self._folder / "data",
+            "--s3-addr",
+            "127.0.0.1:0",
+            "--admin-addr",
+            "127.0.0.1:0",
+        ]
         with self.log.open("wb") as log:
-            self._process = subprocess.Popen(command, env=env, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            self._process = subprocess.Popen(
+                command, env=env, stdin=subprocess.DEVNULL, stdout=log, stderr=log
+            )
         try:
             self.endpoint = f"http://{self._wait_for_address()}"
         except BaseException:
@@ -124,9 +142,16 @@ class Server:
         except ImportError as error:
             raise ImportError("clients need boto3: pip install boto3") from error
         # Use a separate session, so that the caller's `boto3.setup_default_session` has no effect.
-        return boto3.session.Session().client(service, **{
-            "endpoint_url": self.endpoint, "region_name": self.region,
-            "aws_access_key_id": self.access_key, "aws_secret_access_key": self.secret_key, **options})
+        return boto3.session.Session().client(
+            service,
+            **{
+                "endpoint_url": self.endpoint,
+                "region_name": self.region,
+                "aws_access_key_id": self.access_key,
+                "aws_secret_access_key": self.secret_key,
+                **options,
+            },
+        )
 
     @functools.cached_property
     def s3(self):
@@ -136,5 +161,10 @@ class Server:
     @property
     def environment(self):
         """Environment variables that make the AWS CLI and all AWS SDKs use this server."""
-        return {"AWS_ENDPOINT_URL": self.endpoint, "AWS_DEFAULT_REGION": self.region, "AWS_REGION": self.region,
-                "AWS_ACCESS_KEY_ID": self.access_key, "AWS_SECRET_ACCESS_KEY": self.secret_key}
+        return {
+            "AWS_ENDPOINT_URL": self.endpoint,
+            "AWS_DEFAULT_REGION": self.region,
+            "AWS_REGION": self.region,
+            "AWS_ACCESS_KEY_ID": self.access_key,
+            "AWS_SECRET_ACCESS_KEY": self.secret_key,
+        }
