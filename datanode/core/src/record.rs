@@ -387,6 +387,17 @@ impl Header {
         at > 0 && own_at == at || bytes[..4] == MAGIC && (own_at ^ at).count_ones() <= 8
     }
 
+    /// Returns whether an unreadable record is an extent that a power failure has torn: its header
+    /// reached the disk, but the last sector of its body did not.
+    pub fn is_torn_extent(&self, body: &[u8]) -> bool {
+        const EXTENT: u8 = 1;
+        const SECTOR: u64 = 512;
+        let start = self.layout.at + HEADER_BYTES as u64;
+        let last_sector = (start + body.len() as u64 - 1) / SECTOR * SECTOR;
+        let is_zero_from = |offset: u64| body[offset as usize..].iter().all(|byte| *byte == 0);
+        self.bytes[4] == EXTENT && last_sector.checked_sub(start).is_some_and(is_zero_from)
+    }
+
     /// Returns the record body, or `None` if the checksum does not match.
     pub fn body(&self, salt: Salt, body: &[u8]) -> Option<Body> {
         let stored =

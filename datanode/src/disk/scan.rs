@@ -6,7 +6,8 @@ use std::io;
 use std::path::Path;
 
 use datanode_core::record::{
-    Body, FIRST_RECORD_AT, FileBody, Header, Layout, MAGIC, ProgressBody, RECORD_ALIGN, Salt,
+    Body, FIRST_RECORD_AT, FileBody, HEADER_BYTES, Header, Layout, MAGIC, ProgressBody,
+    RECORD_ALIGN, Salt,
 };
 use datanode_core::replay::{Rebuilt, Replay};
 use datanode_core::rows::Extent;
@@ -128,7 +129,7 @@ fn walk(
             visit(ScanItem::Record(header.layout, body));
             continue;
         }
-        if read_header(file, at)?.is_some_and(|header| Header::was_header(&header, at)) {
+        if is_damaged_record(file, at)? {
             visit(ScanItem::Damaged(at));
         }
         match next_candidate(file, at + RECORD_ALIGN, length)? {
@@ -137,6 +138,19 @@ fn walk(
         }
     }
     Ok(())
+}
+
+/// Returns whether the unreadable bytes at `at` are a record whose loss may hide a block.
+///
+/// A torn extent does not count. It stays in the file after the power failure, and if its block was
+/// committed, the commit record reveals the loss.
+fn is_damaged_record(file: &File, at: u64) -> io::Result<bool> {
+    let Some(bytes) = read_header(file, at)? else { return Ok(false) };
+    let is_torn = Header::parse(&bytes, at).is_some_and(|header| {
+        let body = read(file, header.layout.body as usize, at + HEADER_BYTES as u64);
+        body.is_ok_and(|body| header.is_torn_extent(&body))
+    });
+    Ok(!is_torn && Header::was_header(&bytes, at))
 }
 
 /// Returns the offset of the next candidate record, intact or damaged, starting the search from

@@ -512,6 +512,14 @@ async fn known_histories_keep_exactly_the_acknowledged_blocks() {
             Op::Close,
             Op::Delete(1),
         ],
+        // Bug: a rebuilt index reported missing blocks because of a torn extent record.
+        vec![
+            Op::Put(4, 105_921),
+            Op::Stream(0, 131_073, true),
+            Op::Put(1, 0),
+            Op::Flush,
+            Op::Torn(2, 1 << 20, Pages::Some(2_696_755_609_228_192_561)),
+        ],
     ];
     // The records of the streamed block reach the disk, but its data does not.
     let torn = (0..16)
