@@ -65,8 +65,12 @@ COMMANDS_NOT_RUN = {
         "kubectl ": KUBERNETES,
         "trioxide admin status": KUBERNETES,
     },
-    "selftest": {"ssh server1": POWER, "trioxide selftest --data /mnt/disk1 --last-seen": POWER},
-    "simulation": {"make sim": BUILDS, "cargo run": BUILDS},
+    "selftest": {
+        "ssh server1": POWER,
+        "trioxide selftest --data /mnt/disk1 --last-seen": POWER,
+        "trioxide selftest --data /mnt/disk1 --discard-records": POWER,
+    },
+    "simulation": {"make sim": BUILDS, "make prove": BUILDS, "cargo run": BUILDS},
 }
 
 

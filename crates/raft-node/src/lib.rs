@@ -13,7 +13,7 @@
 //!   entry.
 //! - Only one thread writes the log. A failed write or sync terminates the process
 //!   ([`RaftHost::failed`]) and is never retried.
-//! Each request id is applied only once. Retries receive the original reply.
+//! - Each request id is applied only once. Retries receive the original reply.
 
 mod config;
 mod errors;
