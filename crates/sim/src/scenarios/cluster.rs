@@ -10,7 +10,7 @@ use rpc::{LeaderCaller, PeerRole};
 use runtime::Shutdown;
 use types::Endpoint;
 
-use super::census::Census;
+use super::inspector::Inspector;
 use super::{Plan, Report, coverage, group, watch_panics};
 use crate::cluster::{Cluster, Machine, Violations};
 use crate::nemesis::{Fault, Nemesis};
@@ -31,7 +31,7 @@ fn endpoints(role: &str, count: u64) -> Vec<Endpoint> {
 }
 
 /// Creates the machines. The seed chooses their number and settings.
-fn build(dir: &Path) -> (Cluster, Census, Client) {
+fn build(dir: &Path) -> (Cluster, Inspector, Client) {
     let deployment = Arc::new(Deployment {
         network: Network::default(),
         oms: endpoints("om", if os::below(5) == 0 { 5 } else { 3 }),
@@ -41,19 +41,19 @@ fn build(dir: &Path) -> (Cluster, Census, Client) {
         written: Default::default(),
     });
     let mut builder = Builder { dir, deployment: Arc::clone(&deployment), machines: Vec::new() };
-    let census = Census {
+    let inspector = Inspector {
         scms: builder.add(&deployment.scms, Role::Scm),
         oms: builder.add(&deployment.oms, Role::Om),
         datanodes: builder.add(&endpoints("dn", 3 + os::below(3)), Role::Datanode),
         deployment: Arc::clone(&deployment),
         violations: Violations::default(),
     };
-    let violations = census.violations.clone();
+    let violations = inspector.violations.clone();
     let client =
         Client::new(builder.add(&endpoints("gateway", 2), Role::Gateway), violations.clone());
     (
         Cluster { machines: builder.machines, network: deployment.network.clone(), violations },
-        census,
+        inspector,
         client,
     )
 }
@@ -86,12 +86,12 @@ impl Builder<'_> {
 }
 
 pub(crate) async fn run(dir: &Path, plan: &Plan) -> Report {
-    let (mut cluster, census, client) = build(dir);
+    let (mut cluster, inspector, client) = build(dir);
     watch_panics(&cluster.violations);
     let (client, mut nemesis) = (Arc::new(client), Nemesis::new(&plan.faults, &cluster));
-    if let Err(violation) = phases(&mut cluster, &census, &client, &mut nemesis, plan).await {
+    if let Err(violation) = phases(&mut cluster, &inspector, &client, &mut nemesis, plan).await {
         cluster.violations.add(violation);
-        census.log_state().await;
+        inspector.log_state().await;
     }
     client.history.violations().into_iter().for_each(|what| cluster.violations.add(what));
     let report = Report {
@@ -102,19 +102,19 @@ pub(crate) async fn run(dir: &Path, plan: &Plan) -> Report {
         coverage: coverage(&cluster, &nemesis),
     };
     // The processes are still running, and end with the program.
-    std::mem::forget((cluster, census, client));
+    std::mem::forget((cluster, inspector, client));
     report
 }
 
 async fn phases(
     cluster: &mut Cluster,
-    census: &Census,
+    inspector: &Inspector,
     client: &Arc<Client>,
     nemesis: &mut Nemesis,
     plan: &Plan,
 ) -> Result<(), String> {
     eventually(cluster, "start", SERVES_WITHIN, async || {
-        create_user(&census.deployment).await?;
+        create_user(&inspector.deployment).await?;
         client.create_buckets().await?;
         client.check_service().await
     })
@@ -134,7 +134,7 @@ async fn phases(
         .await?;
     let workloads = workloads.finish().await;
     eventually(cluster, "restore its replicas", HEALS_WITHIN, async || {
-        census.check_replicas().await
+        inspector.check_replicas().await
     })
     .await?;
     for workload in workloads {
@@ -146,13 +146,13 @@ async fn phases(
     // After a clock jump, the OM deliberately keeps blocks for up to an hour longer.
     if !nemesis.counts.contains_key(&Fault::ClockJump) {
         eventually(cluster, "free unused blocks", HEALS_WITHIN, async || {
-            census.check_leaks().await
+            inspector.check_leaks().await
         })
         .await?;
     }
     eventually(cluster, "converge", HEALS_WITHIN, async || {
-        census.check_groups().await?;
-        census.check_replicas().await
+        inspector.check_groups().await?;
+        inspector.check_replicas().await
     })
     .await
 }

@@ -1,8 +1,8 @@
 //! Simulated clusters with their clients, faults and checks.
 
-mod census;
 pub(crate) mod cluster;
 mod group;
+mod inspector;
 pub(crate) mod raft;
 
 use std::collections::BTreeMap;

@@ -1,5 +1,5 @@
 //! Compares what the members of a cluster have stored. A successful GET proves only that one
-//! replica exists, so the census asks every datanode for every block.
+//! replica exists, so the inspector asks every datanode for every block.
 //!
 //! A check returns an error while the cluster may still be working on the problem.
 
@@ -27,7 +27,7 @@ type Invariants = fn(&dyn ReadTables) -> Result<Vec<String>, StorageFault>;
 /// Intact copies of a block, by the number in the name of their datanode.
 type Copies = BTreeMap<usize, BytesMut>;
 
-pub(super) struct Census {
+pub(super) struct Inspector {
     pub(super) deployment: Arc<Deployment>,
     pub(super) oms: Vec<GroupMember<om::OmCore>>,
     pub(super) scms: Vec<GroupMember<scm::ScmCore>>,
@@ -35,7 +35,7 @@ pub(super) struct Census {
     pub(super) violations: Violations,
 }
 
-impl Census {
+impl Inspector {
     /// Checks that all members of the OM and of the SCM vote, have identical rows, and violate no
     /// invariant. The OM's invariants include reference counts and the usage of each bucket.
     pub(super) async fn check_groups(&self) -> Result<(), String> {
@@ -124,7 +124,7 @@ impl Census {
     }
 
     fn scm(&self, role: PeerRole) -> ScmClient {
-        let connector = self.deployment.network.connect(&Endpoint("census".to_owned()), role);
+        let connector = self.deployment.network.connect(&Endpoint("inspector".to_owned()), role);
         ScmClient(Arc::new(LeaderCaller::new(&*connector, &self.deployment.scms)))
     }
 
@@ -157,7 +157,7 @@ impl Census {
                 access: Access::Read,
                 max_length: length,
                 expires: Timestamp(u64::MAX),
-                caller: "census".to_owned(),
+                caller: "inspector".to_owned(),
             };
             let request = ReadBlock { block, token: token.seal(key), offset: 0, length };
             let copies = found.entry(block).or_default();
