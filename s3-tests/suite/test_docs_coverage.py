@@ -65,6 +65,7 @@ COMMANDS_NOT_RUN = {
         "kubectl ": KUBERNETES,
         "trioxide admin status": KUBERNETES,
     },
+    "performance": {"make bench": BUILDS},
     "selftest": {
         "ssh server1": POWER,
         "trioxide selftest --data /mnt/disk1 --last-seen": POWER,

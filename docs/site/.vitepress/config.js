@@ -33,10 +33,12 @@ const SIDEBAR = [
   ]],
   ['Trust it', [
     ['Durability', 'docs/durability'],
+    ['Durability report', 'docs/durability-report'],
     ['Test your machine', 'docs/selftest'],
     ['Security model', 'docs/security'],
     ['Report a vulnerability', 'SECURITY'],
     ['Conformance', 'docs/conformance'],
+    ['Performance', 'docs/performance'],
     ['Changelog', 'CHANGELOG'],
   ]],
   ['Change it', [
