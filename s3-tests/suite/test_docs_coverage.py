@@ -107,4 +107,4 @@ def test_every_command_is_run_or_listed(page):
 def test_unlisted_commands_and_unused_exceptions_are_noticed(tmp_path):
     page = tmp_path / "simulation.md"
     page.write_text("```sh\nls\n```\n\n```text\nmake sim\nreboot\n```\n")
-    assert problems(page) == (["reboot"], {"cargo run"})
+    assert problems(page) == (["reboot"], {"cargo run", "make prove"})
