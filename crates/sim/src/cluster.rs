@@ -8,7 +8,7 @@ use tokio::sync::Notify;
 use types::Endpoint;
 
 use crate::network::Network;
-use crate::os::{DiskId, Power};
+use crate::os::{self, DiskId, Power};
 use crate::planted::Bug;
 use crate::process::Process;
 
@@ -27,6 +27,10 @@ pub(crate) struct Machine {
     /// expendable, because no cluster survives the loss of a majority's data.
     pub(crate) is_expendable: bool,
     pub(crate) has_blocks: bool,
+    /// Whether a bit has flipped in the log. If the process then exits, an operator wipes the disk.
+    pub(crate) has_damaged_log: bool,
+    /// Asks the leader of this machine's Raft group to remove it. `None` if it is not a member.
+    pub(crate) leave_group: Option<Box<dyn Fn()>>,
     /// Asks the process to hand over its leadership and exit.
     pub(crate) stop: Arc<Notify>,
 }
@@ -43,7 +47,7 @@ pub(crate) struct Violations(Arc<Mutex<Vec<String>>>);
 
 impl Violations {
     pub(crate) fn add(&self, what: String) {
-        crate::os::trace("violation");
+        os::trace("violation");
         tracing::error!(what, "violation");
         self.0.lock().push(what);
     }
@@ -67,6 +71,8 @@ impl Machine {
             is_excused: false,
             is_expendable: false,
             has_blocks: false,
+            has_damaged_log: false,
+            leave_group: None,
             stop: Arc::default(),
         }
     }
@@ -101,15 +107,22 @@ impl Cluster {
     pub(crate) fn collect_ended(&mut self) -> Vec<usize> {
         let mut ended = Vec::new();
         for (at, machine) in self.machines.iter_mut().enumerate() {
-            let cut = machine.disk.has_lost_power().then(|| "the power failed".to_owned());
-            let is_expected = cut.is_some() || machine.is_excused;
-            let Some(why) = cut.or_else(|| machine.process.as_ref()?.end()) else { continue };
+            let Some(process) = &machine.process else { continue };
+            let (why, is_expected) = match process.end() {
+                Some(why) => (why, machine.is_excused || machine.has_damaged_log),
+                None if os::is_alive(process.pid) => continue,
+                None => ("killed by a fault".to_owned(), true),
+            };
             if is_expected || why == STOPPED {
                 tracing::warn!(machine = %machine.endpoint, why, "process ended");
             } else {
                 self.violations.add(format!("{} exited unexpectedly: {why}", machine.endpoint));
             }
+            let has_exited = process.end().is_some_and(|why| why != STOPPED);
             machine.kill(&self.network, Power::Kept);
+            if has_exited && std::mem::take(&mut machine.has_damaged_log) {
+                machine.disk.wipe();
+            }
             ended.push(at);
         }
         ended

@@ -20,7 +20,7 @@ mod s3;
 mod scenarios;
 mod workload;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -30,6 +30,7 @@ use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::FormatTime;
 use tracing_subscriber::prelude::*;
+use workload::History;
 
 #[derive(Debug, Parser)]
 #[command(
@@ -49,6 +50,13 @@ enum Action {
     Mutants(runner::Run),
     /// Simulates one seed and prints all violations.
     One(One),
+    /// Checks that histories in Jepsen's format are linearizable.
+    Check {
+        #[arg(required = true)]
+        histories: Vec<PathBuf>,
+    },
+    /// Saves the disks of a cluster, from which later releases start to test their upgrade.
+    SaveDisks { file: PathBuf },
 }
 
 #[derive(Debug, Clone, Args)]
@@ -76,7 +84,48 @@ fn main() -> ExitCode {
         Action::Run(run) => runner::run(&run),
         Action::Mutants(run) => runner::mutants(&run),
         Action::One(one) => simulate(&one),
+        Action::Check { histories } => check(&histories),
+        Action::SaveDisks { file } => save_disks(&file),
     }
+}
+
+fn check(histories: &[PathBuf]) -> ExitCode {
+    let (mut operations, mut violations) = (0, 0);
+    for path in histories {
+        let text = std::fs::read_to_string(path).map_err(|error| error.to_string());
+        let found = text.and_then(|text| History::from_edn(&text)).map(|history| {
+            operations += history.acknowledged();
+            history.violations()
+        });
+        for violation in found.unwrap_or_else(|error| vec![error]) {
+            println!("VIOLATION {}: {violation}", path.display());
+            violations += 1;
+        }
+    }
+    println!("histories={} violations={violations} operations={operations}", histories.len());
+    if violations == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+fn save_disks(file: &Path) -> ExitCode {
+    os::fix_addresses();
+    let saved = in_simulation(1, async |dir| scenarios::cluster::save_disks(dir).await);
+    let saved = saved.unwrap_or_else(|error| panic!("{error}"));
+    std::fs::write(file, tables::encode(&saved))
+        .unwrap_or_else(|error| panic!("{}: {error}", file.display()));
+    std::process::exit(0)
+}
+
+/// Runs `main` as the first thread of a simulation. It gets a directory for the simulated disks.
+fn in_simulation<T>(seed: u64, main: impl AsyncFnOnce(&Path) -> T) -> T {
+    // Messages contain this path, so its length must be the same in each run.
+    let dir = PathBuf::from(format!("/dev/shm/trioxide-sim-{:010}", std::process::id()));
+    let result = os::run(seed, || {
+        let built = tokio::runtime::Builder::new_current_thread().enable_time().build();
+        let runtime = built.unwrap_or_else(|error| panic!("cannot create the runtime: {error}"));
+        runtime.block_on(main(&dir))
+    });
+    let _ = std::fs::remove_dir_all(&dir);
+    result
 }
 
 /// Starts each log line with the time and the machine. Reading a clock instead would advance the
@@ -102,31 +151,23 @@ fn simulate(one: &One) -> ExitCode {
         planted::plant(bug);
     }
     counters::install();
-    // Messages contain this path, so its length must be the same in each run.
-    let dir = PathBuf::from(format!("/dev/shm/trioxide-sim-{:010}", std::process::id()));
-    let one = one.clone();
-    let (report, digest) = os::run(one.seed, || {
+    let (report, digest) = in_simulation(one.seed, async |dir| {
         if let Some(path) = &one.trace {
             os::trace_to(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
         }
-        let built = tokio::runtime::Builder::new_current_thread().enable_time().build();
-        let runtime = built.unwrap_or_else(|error| panic!("cannot create the runtime: {error}"));
         let runner::Options { scenario, seconds, faults } = &one.options;
         let plan = Plan { faults: scenario.faults(faults), length: Duration::from_secs(*seconds) };
-        let report = runtime.block_on(async {
-            match scenario {
-                Scenario::Raft => scenarios::raft::run(&dir, &plan).await,
-                Scenario::Cluster => scenarios::cluster::run(&dir, &plan).await,
-            }
-        });
+        let report = match scenario {
+            Scenario::Raft => scenarios::raft::run(dir, &plan).await,
+            Scenario::Cluster => scenarios::cluster::run(dir, &plan).await,
+        };
         (report, os::trace_digest())
     });
-    print(&one, &report, digest);
+    print(one, &report, digest);
     if let Some(path) = &one.history {
         std::fs::write(path, &report.history)
             .unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     }
-    let _ = std::process::Command::new("rm").arg("-rf").arg(&dir).status();
     // The threads of the simulated processes still exist, so exit without waiting for them.
     std::process::exit(if report.violations.is_empty() { 0 } else { 1 })
 }

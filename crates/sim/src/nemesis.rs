@@ -32,32 +32,50 @@ pub(crate) enum Fault {
     BitRot,
     ReadError,
     MisdirectedRead,
+    StaleRead,
+    LostWrite,
+    LogRot,
+    KillAtStep,
+    LongOutage,
+    RemoveMember,
 }
 
 impl Fault {
     /// Returns whether this fault exists only in a whole cluster.
     pub(crate) fn needs_cluster(self) -> bool {
+        self == Self::Stop || self.is_destructive()
+    }
+
+    /// Returns whether this fault takes a machine's data or vote away. Such a fault hits only
+    /// expendable machines.
+    fn is_destructive(self) -> bool {
+        self.damages_blocks() || matches!(self, Self::Wipe | Self::LogRot | Self::RemoveMember)
+    }
+
+    fn damages_blocks(self) -> bool {
         matches!(
             self,
-            Self::Stop | Self::Wipe | Self::BitRot | Self::ReadError | Self::MisdirectedRead
+            Self::BitRot
+                | Self::ReadError
+                | Self::MisdirectedRead
+                | Self::StaleRead
+                | Self::LostWrite
         )
     }
 
     fn can_hit(self, machine: &Machine) -> bool {
-        match self {
-            _ if !machine.is_running() => false,
-            Self::Wipe => machine.is_expendable,
-            Self::BitRot | Self::ReadError | Self::MisdirectedRead => {
-                machine.is_expendable && machine.has_blocks
-            }
-            _ => true,
-        }
+        machine.is_running()
+            && (machine.is_expendable || !self.is_destructive())
+            && (machine.has_blocks || !self.damages_blocks())
+            && (machine.leave_group.is_some() || self != Self::RemoveMember)
     }
 }
 
 /// How to end a fault.
 #[derive(Debug, Clone, Copy)]
 enum End {
+    Start(usize),
+    /// Restarts a process that is running.
     Restart(usize),
     Links,
     Disk(usize),
@@ -96,7 +114,7 @@ impl Nemesis {
         let mut next = os::now() + millis(0..1000);
         while os::now() < until {
             for machine in cluster.collect_ended() {
-                self.end_later(millis(200..3000), End::Restart(machine));
+                self.end_later(millis(200..3000), End::Start(machine));
             }
             if os::now() >= next {
                 self.inject(cluster);
@@ -108,13 +126,15 @@ impl Nemesis {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
         tracing::warn!("all faults end");
-        cluster.network.heal();
-        for at in 0..cluster.machines.len() {
-            end(cluster, End::Disk(at));
-            end(cluster, End::Clock(at));
+        for (_, pending) in std::mem::take(&mut self.ends) {
+            end(cluster, pending);
         }
         cluster.collect_ended();
-        cluster.machines.iter_mut().for_each(|machine| machine.start());
+        for machine in &mut cluster.machines {
+            machine.disk.heal();
+            machine.process.iter().for_each(|process| os::spare(process.pid));
+            machine.start();
+        }
     }
 
     fn end_later(&mut self, after: Duration, end: End) {
@@ -135,15 +155,30 @@ impl Nemesis {
         os::trace(&format!("{fault:?} at {}", cluster.machines[at].endpoint));
         *self.counts.entry(fault).or_default() += 1;
         match fault {
-            Fault::Kill | Fault::PowerCut | Fault::PowerCutOfAll => self.kill(cluster, at, fault),
+            Fault::Kill | Fault::PowerCut | Fault::PowerCutOfAll | Fault::LongOutage => {
+                self.kill(cluster, at, fault);
+            }
             Fault::Wipe => {
                 self.kill(cluster, at, fault);
                 cluster.machines[at].disk.wipe();
             }
             Fault::PowerCutInSync => cluster.machines[at].disk.cut_power_after(os::below(30)),
             Fault::Stop => cluster.machines[at].stop.notify_waiters(),
-            Fault::BitRot => cluster.machines[at].disk.rot(),
-            Fault::Freeze | Fault::ClockJump => self.disturb(cluster, at, fault),
+            Fault::BitRot => cluster.machines[at].disk.rot(os::CONTAINER),
+            Fault::LostWrite => cluster.machines[at].disk.drop_next_write(),
+            Fault::LogRot => {
+                cluster.machines[at].disk.rot(os::LOG);
+                cluster.machines[at].has_damaged_log = true;
+                self.end_later(millis(0..5000), End::Restart(at));
+            }
+            Fault::RemoveMember => {
+                cluster.machines[at].leave_group.iter().for_each(|leave| leave());
+                // A member asks for admission when it starts.
+                self.end_later(millis(100..5000), End::Restart(at));
+            }
+            Fault::Freeze | Fault::ClockJump | Fault::KillAtStep => {
+                self.disturb(cluster, at, fault)
+            }
             Fault::Isolation
             | Fault::OneWayPartition
             | Fault::LossyNetwork
@@ -153,6 +188,7 @@ impl Nemesis {
             | Fault::WriteError
             | Fault::FullDisk
             | Fault::ReadError
+            | Fault::StaleRead
             | Fault::MisdirectedRead => {
                 self.break_disk(cluster, at, fault);
             }
@@ -164,19 +200,22 @@ impl Nemesis {
         let is_hit = |machine: usize| machine == at || fault == Fault::PowerCutOfAll;
         for machine in (0..cluster.machines.len()).filter(|machine| is_hit(*machine)) {
             cluster.machines[machine].kill(&cluster.network, power);
-            self.end_later(millis(0..5000), End::Restart(machine));
+            let outage = if fault == Fault::LongOutage { 9000..25_000 } else { 0..5000 };
+            self.end_later(millis(outage), End::Start(machine));
         }
     }
 
     fn disturb(&mut self, cluster: &mut Cluster, at: usize, fault: Fault) {
         let Some(process) = &cluster.machines[at].process else { return };
-        if fault == Fault::Freeze {
-            os::freeze(process.pid, millis(50..8000));
-            return;
+        match fault {
+            Fault::Freeze => os::freeze(process.pid, millis(50..8000)),
+            Fault::KillAtStep => os::kill_after(process.pid, os::below(300)),
+            _ => {
+                let hour = 3_600_000;
+                os::shift_clock(process.pid, os::below(2 * hour) as i64 - hour as i64);
+                self.end_later(millis(1000..10_000), End::Clock(at));
+            }
         }
-        let hour = 3_600_000;
-        os::shift_clock(process.pid, os::below(2 * hour) as i64 - hour as i64);
-        self.end_later(millis(1000..10_000), End::Clock(at));
     }
 
     fn change_links(&mut self, cluster: &mut Cluster, at: usize, fault: Fault) {
@@ -214,6 +253,7 @@ impl Nemesis {
             Fault::FullDisk => machine.disk.set_full(true),
             Fault::ReadError => machine.disk.disturb_reads(ReadFault::Error),
             Fault::MisdirectedRead => machine.disk.disturb_reads(ReadFault::Misdirected),
+            Fault::StaleRead => machine.disk.disturb_reads(ReadFault::Stale),
             _ => machine.disk.set_slowness(2 + os::below(200)),
         }
         self.end_later(millis(100..8000), End::Disk(at));
@@ -222,7 +262,11 @@ impl Nemesis {
 
 fn end(cluster: &mut Cluster, end: End) {
     match end {
-        End::Restart(at) => cluster.machines[at].start(),
+        End::Start(at) => cluster.machines[at].start(),
+        End::Restart(at) => {
+            cluster.machines[at].kill(&cluster.network, Power::Kept);
+            cluster.machines[at].start();
+        }
         End::Links => cluster.network.heal(),
         End::Disk(at) => cluster.machines[at].disk.heal(),
         End::Clock(at) => {

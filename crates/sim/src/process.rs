@@ -41,10 +41,9 @@ impl Process {
                     reason = main() => Some(reason),
                 }
             });
-            if let Some(reason) = reason {
-                if let Some(me) = os::current() {
-                    os::kill(me);
-                }
+            // A process that has been killed fails sooner or later, but not on its own.
+            if let Some((reason, me)) = reason.zip(os::current().filter(|me| os::is_alive(*me))) {
+                os::kill(me);
                 end.send_replace(Some(reason));
             }
             // A blocking task of a killed process may wait forever.
@@ -89,6 +88,15 @@ impl<T: Clone> Probe<T> {
 
     pub(crate) fn is_running(&self) -> bool {
         self.0.lock().as_ref().is_some_and(|(pid, ..)| os::is_alive(*pid))
+    }
+
+    /// Starts a task in the process, without waiting for it.
+    pub(crate) fn spawn<F>(&self, task: impl FnOnce(T) -> F)
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let Some((_, runtime, component)) = self.0.lock().clone() else { return };
+        runtime.spawn(task(component));
     }
 
     /// Runs a task in the process. Returns `None` if the process dies or the task takes too long.

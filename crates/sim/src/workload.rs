@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use parking_lot::Mutex;
 use runtime::Shutdown;
 
+use crate::checkers::edn;
 use crate::checkers::linearizable::{self, Action, Operation, Value, Verdict};
 use crate::os;
 
@@ -68,34 +69,13 @@ impl History {
         keys.into_iter().filter_map(check).collect()
     }
 
-    /// Returns the history in Jepsen's format, with one event per line. Each operation has its own
-    /// process number, because a process of Jepsen ends with its first unknown outcome.
+    /// Returns the history in Jepsen's format.
     pub(crate) fn to_edn(&self) -> String {
-        let edn = |value: Value| value.map_or("nil".to_owned(), |value| value.to_string());
-        let mut events = Vec::new();
-        for (process, (key, operation)) in self.0.lock().iter().enumerate() {
-            let (function, value, outcome) = match operation.action {
-                Action::Read(value) => ("read", edn(value), "ok"),
-                Action::Write { expected: None, value } => ("write", edn(value), "ok"),
-                Action::Write { expected: Some(old), value } => {
-                    ("cas", format!("[{} {}]", edn(old), edn(value)), "ok")
-                }
-                Action::Rejected { expected } => {
-                    ("cas", format!("[{} nil]", edn(expected)), "fail")
-                }
-            };
-            let end = operation.ended.map_or((os::now(), "info"), |ended| (ended, outcome));
-            for (time, kind) in [(operation.began, "invoke"), end] {
-                let time = time.as_nanos();
-                let line = format!(
-                    "{{:process {process}, :type :{kind}, :f :{function}, :key {key}, \
-                     :value {value}, :time {time}}}\n"
-                );
-                events.push((time, line));
-            }
-        }
-        events.sort_by_key(|(time, _)| *time);
-        events.into_iter().map(|(_, line)| line).collect()
+        edn::write(&self.0.lock(), os::now())
+    }
+
+    pub(crate) fn from_edn(text: &str) -> Result<Self, String> {
+        edn::read(text).map(|operations| Self(Mutex::new(operations)))
     }
 }
 

@@ -8,6 +8,7 @@
 //! open, but cannot change the new ones, and their file locks have no effect.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, PermissionsExt};
@@ -21,7 +22,9 @@ pub(super) const PAGE: u64 = 4096;
 /// Size of the unit that a disk writes atomically.
 const SECTOR: usize = 512;
 /// Extension of the files in which datanodes store blocks.
-pub(super) const CONTAINER: &str = "data";
+pub(crate) const CONTAINER: &str = "data";
+/// Extension of the segments of the write-ahead log.
+pub(crate) const LOG: &str = "seg";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct DiskId(usize);
@@ -46,6 +49,7 @@ pub(crate) struct DiskStats {
     pub(crate) slow_syncs: u64,
     pub(crate) bad_reads: u64,
     pub(crate) flipped_bits: u64,
+    pub(crate) dropped_writes: u64,
     pub(crate) interrupted_syncs: u64,
 }
 
@@ -54,6 +58,8 @@ pub(crate) enum ReadFault {
     Error,
     /// The disk returns the bytes of another position.
     Misdirected,
+    /// The disk returns the zeros that the position had before it was written.
+    Stale,
 }
 
 /// Faults to inject into the next operations.
@@ -61,6 +67,8 @@ pub(crate) enum ReadFault {
 pub(super) struct Faults {
     pub(super) fail_syncs: u32,
     pub(super) fail_writes: u32,
+    /// Number of writes to container files that the disk acknowledges, but does not store.
+    pub(super) drop_writes: u32,
     pub(super) is_full: bool,
     /// Factor by which syncs are slowed down. Zero has the same effect as one.
     pub(super) slowness: u64,
@@ -77,6 +85,17 @@ struct Tracked {
     /// Last synced content of each page whose sync has failed. The operating system considers these
     /// pages clean, so later syncs do not write them.
     failed: BTreeMap<u64, Vec<u8>>,
+    /// Syncs in progress, oldest first.
+    syncs: Vec<RunningSync>,
+}
+
+/// A sync makes durable only what was written before it began.
+struct RunningSync {
+    id: u64,
+    /// Length of the file when the sync began.
+    length: u64,
+    /// Content, when the sync began, of each page that has changed since.
+    former: BTreeMap<u64, Vec<u8>>,
 }
 
 /// Change to a directory that has not been synced yet.
@@ -88,7 +107,7 @@ enum Renaming {
 }
 
 pub(super) struct Disk {
-    root: PathBuf,
+    pub(super) root: PathBuf,
     /// Directory for removed and replaced files, which a power failure can bring back.
     nameless: PathBuf,
     files: BTreeMap<u64, Tracked>,
@@ -151,6 +170,10 @@ impl DiskId {
         with(self, |disk, _| disk.faults.fail_writes += 1);
     }
 
+    pub(crate) fn drop_next_write(self) {
+        with(self, |disk, _| disk.faults.drop_writes += 1);
+    }
+
     pub(crate) fn set_full(self, is_full: bool) {
         with(self, |disk, _| disk.faults.is_full = is_full);
     }
@@ -168,13 +191,9 @@ impl DiskId {
         with(self, |disk, _| disk.faults.syncs_until_cut = Some(syncs));
     }
 
-    pub(crate) fn has_lost_power(self) -> bool {
-        with(self, |disk, _| disk.has_lost_power)
-    }
-
-    /// Flips a bit in each container file.
-    pub(crate) fn rot(self) {
-        if let Err(error) = with(self, |disk, random| disk.rot(&disk.root.clone(), random)) {
+    /// Flips a bit in each file with this extension.
+    pub(crate) fn rot(self, extension: &str) {
+        if let Err(error) = with(self, |disk, random| disk.rot(extension, random)) {
             scheduler::die(&format!("flipping a bit: {error}"));
         }
     }
@@ -231,18 +250,18 @@ impl Disk {
         self.has_lost_power
     }
 
-    fn rot(&mut self, folder: &Path, random: &mut Random) -> io::Result<()> {
-        for path in entries(folder)? {
-            let found = fs::metadata(&path)?;
-            if found.is_dir() {
-                self.rot(&path, random)?;
-            } else if found.len() > 0 && path.extension().is_some_and(|end| end == CONTAINER) {
-                let file = OpenOptions::new().read(true).write(true).open(path)?;
-                let (mut byte, at) = ([0], random.below(found.len()));
-                file.read_exact_at(&mut byte, at)?;
-                file.write_all_at(&[byte[0] ^ (1 << random.below(8))], at)?;
-                self.stats.flipped_bits += 1;
+    fn rot(&mut self, extension: &str, random: &mut Random) -> io::Result<()> {
+        for path in files(&self.root)? {
+            if path.extension().is_none_or(|found| found != extension) {
+                continue;
             }
+            // Skip the zeros at the end, which are preallocated space.
+            let bytes = fs::read(&path)?;
+            let Some(last) = bytes.iter().rposition(|byte| *byte != 0) else { continue };
+            let at = random.below(last as u64 + 1);
+            let flipped = bytes[at as usize] ^ (1 << random.below(8));
+            OpenOptions::new().write(true).open(path)?.write_all_at(&[flipped], at)?;
+            self.stats.flipped_bits += 1;
         }
         Ok(())
     }
@@ -273,8 +292,8 @@ impl Disk {
         }
         let file = OpenOptions::new().read(true).write(true).open(path)?;
         let synced_length = if existed { found.len() } else { 0 };
-        let tracked =
-            Tracked { file, synced_length, former: BTreeMap::new(), failed: BTreeMap::new() };
+        let (former, failed) = Default::default();
+        let tracked = Tracked { file, synced_length, former, failed, syncs: Vec::new() };
         self.files.insert(found.ino(), tracked);
         Ok(())
     }
@@ -282,11 +301,12 @@ impl Disk {
     /// Remembers the synced content of the pages that a write is about to change.
     pub(super) fn before_change(&mut self, inode: u64, from: u64, end: u64) -> io::Result<()> {
         let Some(tracked) = self.files.get_mut(&inode) else { return Ok(()) };
-        let end = end.min(tracked.synced_length);
-        for page in from / PAGE..end.div_ceil(PAGE) {
-            if !tracked.former.contains_key(&page) {
-                let bytes = page_at(&tracked.file, page, tracked.synced_length)?;
-                tracked.former.insert(page, bytes);
+        let running = tracked.syncs.iter_mut().map(|sync| (sync.length, &mut sync.former));
+        for (length, former) in running.chain([(tracked.synced_length, &mut tracked.former)]) {
+            for page in from / PAGE..end.min(length).div_ceil(PAGE) {
+                if let Entry::Vacant(entry) = former.entry(page) {
+                    entry.insert(page_at(&tracked.file, page, length)?);
+                }
             }
         }
         Ok(())
@@ -297,13 +317,27 @@ impl Disk {
         file.and_then(|file| file.metadata().ok()).map_or(0, |found| found.len())
     }
 
-    pub(super) fn synced(&mut self, inode: u64) {
-        let length = self.length(inode);
+    /// Returns the id of the sync.
+    pub(super) fn begin_sync(&mut self, inode: u64) -> u64 {
+        self.next += 1;
+        let (id, length) = (self.next, self.length(inode));
         if let Some(tracked) = self.files.get_mut(&inode) {
+            tracked.syncs.push(RunningSync { id, length, former: BTreeMap::new() });
+        }
+        id
+    }
+
+    /// Ends a sync. Unless `is_stored`, it has no effect.
+    pub(super) fn end_sync(&mut self, inode: u64, id: u64, is_stored: bool) {
+        let Some(tracked) = self.files.get_mut(&inode) else { return };
+        let Some(at) = tracked.syncs.iter().position(|sync| sync.id == id) else { return };
+        let sync = tracked.syncs.remove(at);
+        if is_stored {
+            // This sync includes everything that the older ones would store.
+            tracked.syncs.drain(..at);
             // A page that was changed again after a failed sync has now been written as a whole.
             tracked.failed.retain(|page, _| !tracked.former.contains_key(page));
-            tracked.former.clear();
-            tracked.synced_length = length;
+            (tracked.former, tracked.synced_length) = (sync.former, sync.length);
         }
     }
 
@@ -476,7 +510,7 @@ impl Disk {
             io::copy(&mut File::open(&path)?, &mut &file)?;
             let inode = file.metadata()?.ino();
             if let Some(tracked) = files.remove(&found.ino()) {
-                self.files.insert(inode, Tracked { file, ..tracked });
+                self.files.insert(inode, Tracked { file, syncs: Vec::new(), ..tracked });
             }
         }
         Ok(())
@@ -489,6 +523,15 @@ fn entries(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut paths = paths.collect::<io::Result<Vec<_>>>()?;
     paths.sort_unstable();
     Ok(paths)
+}
+
+/// Returns all files in a directory and its subdirectories.
+pub(super) fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut found = Vec::new();
+    for path in entries(folder)? {
+        if path.is_dir() { found.extend(files(&path)?) } else { found.push(path) }
+    }
+    Ok(found)
 }
 
 /// Ignores a missing file, because its whole directory may have been removed.

@@ -80,6 +80,7 @@ impl Place {
     fn before_write(self, from: u64, length: u64) -> Result<(), c_int> {
         let switch = with(|state| {
             state.now += WRITE;
+            state.count_step(self.me);
             state.trace.disk(state.now, "write", from, length);
             state.random.one_in(8)
         });
@@ -102,11 +103,11 @@ impl Place {
     }
 
     fn sync(self, file: c_int) -> Result<(), c_int> {
-        let took = disk::with(self.disk, |disk, random| {
+        let (id, took) = disk::with(self.disk, |disk, random| {
             let hiccup = if random.one_in(200) { 40 } else { 1 };
             let slowness = disk.faults.slowness.max(1);
             disk.stats.slow_syncs += u64::from(slowness > 1);
-            (SYNC + random.below(SYNC_SPREAD)) * hiccup * slowness
+            (disk.begin_sync(self.inode), (SYNC + random.below(SYNC_SPREAD)) * hiccup * slowness)
         });
         scheduler::sleep(self.me, took);
         own_disk(self.me)?;
@@ -115,20 +116,19 @@ impl Place {
             return Err(libc::EIO);
         }
         with(|state| state.trace.disk(state.now, "sync", 0, took));
-        if self.is_skipped(file) {
-            return Ok(());
-        }
+        let is_skipped = self.is_skipped(file);
         disk::with(self.disk, |disk, _| {
-            if disk.faults.fail_syncs > 0 {
+            let fails = disk.faults.fail_syncs > 0;
+            disk.end_sync(self.inode, id, !is_skipped && !fails);
+            if fails {
                 disk.faults.fail_syncs -= 1;
                 disk.sync_failed(self.inode);
                 return if Bug::IgnoredSyncError.is_planted() { Ok(()) } else { Err(libc::EIO) };
             }
-            if self.is_folder {
+            if self.is_folder && !is_skipped {
                 let folder = std::fs::read_link(format!("/proc/self/fd/{file}"));
                 return outcome(folder.and_then(|folder| disk.synced_folder(&folder)));
             }
-            disk.synced(self.inode);
             Ok(())
         })
     }
@@ -140,7 +140,7 @@ impl Place {
     /// Whether a planted bug skips this sync.
     fn is_skipped(self, file: c_int) -> bool {
         (Bug::NoFolderSync.is_planted() && self.is_folder)
-            || (Bug::ReplyBeforeSync.is_planted() && has_extension(file, "seg"))
+            || (Bug::ReplyBeforeSync.is_planted() && has_extension(file, disk::LOG))
             || (Bug::UnsyncedBlock.is_planted() && has_extension(file, disk::CONTAINER))
     }
 }
@@ -153,6 +153,17 @@ fn has_extension(file: c_int, wanted: &str) -> bool {
 /// Prepares a write to this range of any file.
 fn before_write(file: c_int, offset: i64, length: u64) -> Result<(), c_int> {
     place(file)?.map_or(Ok(()), |place| place.before_write(offset.cast_unsigned(), length))
+}
+
+/// Returns whether the disk acknowledges this write without storing it.
+fn is_dropped(file: c_int) -> bool {
+    let Some(Ok(Some(disk))) = current_thread().map(own_disk) else { return false };
+    disk::with(disk, |disk, _| {
+        let is_hit = disk.faults.drop_writes > 0 && has_extension(file, disk::CONTAINER);
+        disk.faults.drop_writes -= u32::from(is_hit);
+        disk.stats.dropped_writes += u64::from(is_hit);
+        is_hit
+    })
 }
 
 /// # Safety
@@ -244,6 +255,7 @@ unsafe extern "C" fn pwrite64(
     offset: i64,
 ) -> ssize_t {
     match before_write(file, offset, length as u64) {
+        Ok(()) if is_dropped(file) => length as ssize_t,
         // SAFETY: The caller upholds the contract.
         Ok(()) => unsafe { real::pwrite64(file, bytes, length, offset) },
         Err(error) => fail(error) as ssize_t,
@@ -358,7 +370,9 @@ unsafe extern "C" fn pwritev64(
 ) -> ssize_t {
     // SAFETY: The caller passes this many slices.
     let all = unsafe { std::slice::from_raw_parts(slices, count as usize) };
-    match before_write(file, offset, all.iter().map(|slice| slice.iov_len as u64).sum()) {
+    let length: size_t = all.iter().map(|slice| slice.iov_len).sum();
+    match before_write(file, offset, length as u64) {
+        Ok(()) if is_dropped(file) => length as ssize_t,
         // SAFETY: The caller upholds the contract.
         Ok(()) => unsafe { real::pwritev64(file, slices, count, offset) },
         Err(error) => fail(error) as ssize_t,
@@ -398,6 +412,11 @@ unsafe extern "C" fn pread64(
     let offset = match read_fault(file) {
         Some(ReadFault::Error) => return fail(libc::EIO) as ssize_t,
         Some(ReadFault::Misdirected) => (offset - disk::PAGE.cast_signed()).max(0),
+        Some(ReadFault::Stale) => {
+            // SAFETY: The caller passes a valid buffer of this length.
+            unsafe { bytes.write_bytes(0, length) };
+            return length as ssize_t;
+        }
         None => offset,
     };
     // SAFETY: The caller upholds the contract.

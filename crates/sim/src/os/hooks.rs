@@ -4,7 +4,7 @@
 //! function `syscall`. Replacing `syscall` therefore covers mutexes, condition variables and
 //! parking.
 //!
-//! A thread that holds a lock inside a C library must not give up the baton, because other threads
+//! A thread that holds a lock inside a C library must not be suspended, because other threads
 //! would wait for this lock in the real operating system, and the simulation would hang. C
 //! libraries call `getrandom` and `clock_gettime` under such locks, so these two functions never
 //! switch threads.
@@ -25,52 +25,6 @@ const EPOCH: i64 = 1_767_225_600_000_000_000;
 /// Bit that distinguishes the handles returned by [`pthread_create`] from real ones.
 const HANDLE: pthread_t = 1 << 62;
 
-/// Thread-specific key whose destructor runs when a thread exits. Zero before the simulation
-/// starts.
-static AT_EXIT: AtomicU32 = AtomicU32::new(0);
-
-/// Round of destructors in which [`AT_EXIT`] ends the thread, so that the destructors of other keys
-/// run first. The C library runs at most four rounds.
-const ROUNDS: usize = 3;
-
-pub(super) fn prepare() {
-    let mut key = 0;
-    // SAFETY: The destructor has the right signature.
-    if unsafe { libc::pthread_key_create(&raw mut key, Some(at_exit)) } != 0 {
-        scheduler::die("cannot create a key");
-    }
-    AT_EXIT.store(key, Ordering::Relaxed);
-}
-
-struct Child {
-    id: ThreadId,
-    baton: &'static AtomicU32,
-    start: Start,
-    arg: *mut c_void,
-}
-
-extern "C" fn run_child(child: *mut c_void) -> *mut c_void {
-    // SAFETY: `pthread_create` passes a `Child` to exactly one thread.
-    let child = unsafe { child.cast::<Child>().read() };
-    scheduler::enter(child.id, child.baton);
-    // SAFETY: The key exists.
-    unsafe { libc::pthread_setspecific(AT_EXIT.load(Ordering::Relaxed), ROUNDS as *const c_void) };
-    (child.start)(child.arg)
-}
-
-unsafe extern "C" fn at_exit(rounds: *mut c_void) {
-    let Some(me) = current_thread() else { return };
-    let rounds = rounds as usize;
-    if rounds > 1 {
-        let key = AT_EXIT.load(Ordering::Relaxed);
-        // SAFETY: The key exists.
-        unsafe { libc::pthread_setspecific(key, (rounds - 1) as *const c_void) };
-        return;
-    }
-    // SAFETY: Has no preconditions.
-    scheduler::exit(me, unsafe { libc::pthread_self() });
-}
-
 /// # Safety
 /// The caller must uphold the contract of the C function.
 #[unsafe(no_mangle)]
@@ -84,14 +38,9 @@ unsafe extern "C" fn pthread_create(
         // SAFETY: The caller upholds the contract.
         return unsafe { real::pthread_create(thread, attr, start, arg) };
     };
-    let id = scheduler::new_thread(me);
-    let child = Box::leak(Box::new(Child { id, baton: scheduler::baton(id), start, arg }));
-    let mut handle = 0;
-    let child = std::ptr::from_mut(child).cast();
-    // SAFETY: The arguments are valid, and the child is never freed.
-    if unsafe { real::pthread_create(&raw mut handle, attr, run_child, child) } != 0 {
-        scheduler::die("cannot start a thread");
-    }
+    let id = scheduler::spawn(me, move || {
+        start(arg);
+    });
     // SAFETY: The caller passes a valid pointer.
     unsafe { *thread = HANDLE | id.0 as pthread_t };
     0
@@ -115,7 +64,6 @@ unsafe extern "C" fn pthread_join(thread: pthread_t, result: *mut *mut c_void) -
 /// The caller must uphold the contract of the C function.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn pthread_detach(thread: pthread_t) -> c_int {
-    // The scheduler joins every simulated thread.
     if thread & HANDLE != 0 {
         return 0;
     }
@@ -287,5 +235,12 @@ pub(super) fn fix_addresses() -> std::io::Result<()> {
         return Err(std::io::Error::last_os_error());
     }
     let mut again = std::process::Command::new(std::env::current_exe()?);
-    Err(std::os::unix::process::CommandExt::exec(again.args(std::env::args_os().skip(1))))
+    again.args(std::env::args_os().skip(1)).env("GLIBC_TUNABLES", ONE_HEAP);
+    Err(std::os::unix::process::CommandExt::exec(&mut again))
 }
+
+/// Settings for `malloc` that avoid page faults and system calls: all threads share one heap of
+/// huge pages, which never shrinks.
+const ONE_HEAP: &str = "glibc.malloc.arena_max=1:glibc.malloc.hugetlb=1:glibc.malloc.top_pad=\
+    8388608:glibc.malloc.mmap_threshold=33554432:glibc.malloc.trim_threshold=1073741824:\
+    glibc.malloc.tcache_count=256";

@@ -11,23 +11,28 @@
 //! Threads outside of the simulation, such as the main thread before [`run`], use the real
 //! functions.
 
+mod context;
 mod disk;
 mod files;
 mod hooks;
+mod image;
 mod random;
 mod real;
 mod scheduler;
 
 use std::time::Duration;
 
-pub(crate) use disk::{DiskId, DiskStats, Power, ReadFault, create as create_disk};
+pub(crate) use disk::{CONTAINER, DiskId, DiskStats, LOG, Power, ReadFault, create as create_disk};
+pub(crate) use image::Image;
 pub(crate) use scheduler::Pid;
 
 /// Runs `main` as the first thread of a simulation. Must be called only once, before any other
-/// thread uses the replaced functions.
+/// thread uses the replaced functions. The other threads stop when `main` returns.
 pub(crate) fn run<T>(seed: u64, main: impl FnOnce() -> T) -> T {
     scheduler::begin(seed);
-    main()
+    let result = main();
+    scheduler::end();
+    result
 }
 
 /// Makes this program's memory addresses the same in each run. Must be called before anything else.
@@ -89,6 +94,16 @@ pub(crate) fn kill(pid: Pid) {
         process.is_alive = false;
         process.frozen_until = 0;
     });
+}
+
+/// Kills a process after it has waited or written a file this many more times.
+pub(crate) fn kill_after(pid: Pid, steps: u64) {
+    scheduler::with(|state| state.process(pid).steps_left = Some(steps));
+}
+
+/// Cancels [`kill_after`].
+pub(crate) fn spare(pid: Pid) {
+    scheduler::with(|state| state.process(pid).steps_left = None);
 }
 
 pub(crate) fn is_alive(pid: Pid) -> bool {

@@ -1,20 +1,17 @@
 //! Threads, processes and the clock of the simulation.
 //!
-//! Every simulated thread is a thread of the real operating system, but it runs only while it has
-//! the baton. The baton also protects the [`State`], so no lock is needed.
+//! Only one simulated thread runs at a time, so the [`State`] needs no lock.
 
 #![expect(
     unsafe_code,
-    reason = "only the thread with the baton accesses the state, which the compiler cannot check"
+    reason = "only the running thread accesses the state, which the compiler cannot check"
 )]
 
 use std::cell::{Cell, UnsafeCell};
 use std::fs::File;
 use std::io::Write;
-use std::sync::atomic::{AtomicU32, Ordering};
 
-use libc::pthread_t;
-
+use super::context::Context;
 use super::disk::{Disk, DiskId};
 use super::random::Random;
 use super::real;
@@ -38,6 +35,8 @@ pub(super) struct Process {
     pub(super) frozen_until: u64,
     /// Offset of the process's wall clock from the correct time, in nanoseconds.
     pub(super) clock_shift: i64,
+    /// Number of waits and file writes after which the process dies. `None` means no limit.
+    pub(super) steps_left: Option<u64>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -63,8 +62,7 @@ struct Thread {
     wait: u64,
     /// Whether the last wait timed out.
     timed_out: bool,
-    /// One while the thread has the baton, and zero otherwise.
-    baton: &'static AtomicU32,
+    context: &'static Context,
 }
 
 pub(super) struct State {
@@ -78,13 +76,11 @@ pub(super) struct State {
     processes: Vec<Process>,
     waits: u64,
     ready: Vec<ThreadId>,
-    /// Simulated thread that has exited, but whose real thread still has to be joined.
-    ending: Option<pthread_t>,
 }
 
 struct Shared(UnsafeCell<Option<State>>);
 
-// SAFETY: Only the thread with the baton accesses the state; see `with`.
+// SAFETY: Only the running thread accesses the state; see `with`.
 unsafe impl Sync for Shared {}
 
 static STATE: Shared = Shared(UnsafeCell::new(None));
@@ -111,7 +107,7 @@ pub(super) fn with<T>(access: impl FnOnce(&mut State) -> T) -> T {
     if IN_STATE.replace(true) {
         die("the state of the simulation was accessed while it was in use");
     }
-    // SAFETY: The calling thread has the baton, and `IN_STATE` excludes a second reference.
+    // SAFETY: No other thread is running, and `IN_STATE` excludes a second reference.
     let result = match unsafe { &mut *STATE.0.get() } {
         Some(state) => access(state),
         None => die("no simulation is running"),
@@ -141,15 +137,17 @@ pub(super) fn begin(seed: u64) {
         processes: Vec::new(),
         waits: 0,
         ready: Vec::new(),
-        ending: None,
     };
     let pid = state.add_process(None);
-    let me = state.add_thread(pid);
-    state.threads[me.0].baton.store(1, Ordering::Relaxed);
+    let me = state.add_thread(pid, Context::current());
     // SAFETY: No other thread of the simulation exists yet.
     unsafe { *STATE.0.get() = Some(state) };
-    super::hooks::prepare();
     ME.set(me.0);
+}
+
+/// Takes the calling thread out of the simulation. No other thread runs again.
+pub(super) fn end() {
+    ME.set(OUTSIDE);
 }
 
 /// Runs `start`, and assigns the threads that it starts to this process.
@@ -161,7 +159,13 @@ pub(super) fn in_process(pid: Pid, start: impl FnOnce()) {
 
 impl State {
     pub(super) fn add_process(&mut self, disk: Option<DiskId>) -> Pid {
-        self.processes.push(Process { disk, is_alive: true, frozen_until: 0, clock_shift: 0 });
+        self.processes.push(Process {
+            disk,
+            is_alive: true,
+            frozen_until: 0,
+            clock_shift: 0,
+            steps_left: None,
+        });
         Pid(self.processes.len() - 1)
     }
 
@@ -173,10 +177,18 @@ impl State {
         self.threads[thread.0].process
     }
 
-    fn add_thread(&mut self, process: Pid) -> ThreadId {
-        let baton = Box::leak(Box::new(AtomicU32::new(0)));
+    /// Counts a step of this thread towards [`Process::steps_left`].
+    pub(super) fn count_step(&mut self, thread: ThreadId) {
+        let process = self.process(self.process_of(thread));
+        if let Some(left) = process.steps_left {
+            process.steps_left = left.checked_sub(1);
+            process.is_alive &= left > 0;
+        }
+    }
+
+    fn add_thread(&mut self, process: Pid, context: &'static Context) -> ThreadId {
         let doing = Doing::Running;
-        self.threads.push(Thread { process, doing, wait: 0, timed_out: false, baton });
+        self.threads.push(Thread { process, doing, wait: 0, timed_out: false, context });
         let id = ThreadId(self.threads.len() - 1);
         self.live.push(id);
         id
@@ -261,35 +273,20 @@ impl State {
     }
 }
 
-/// Passes the baton to another thread and waits until it comes back. Returns whether the wait timed
-/// out.
+/// Lets other threads run until this one is chosen again. Returns whether the wait timed out.
 fn give_way(me: ThreadId, doing: Doing) -> bool {
     let (mine, next) = with(|state| {
+        state.count_step(me);
         state.waits += 1;
         state.threads[me.0].wait = state.waits;
         state.threads[me.0].doing = doing;
         let chosen = state.choose();
-        (state.threads[me.0].baton, (chosen != me).then(|| state.threads[chosen.0].baton))
+        (state.threads[me.0].context, (chosen != me).then(|| state.threads[chosen.0].context))
     });
     if let Some(next) = next {
-        mine.store(0, Ordering::Release);
-        next.store(1, Ordering::Release);
-        real::wake(next);
-        take_baton(mine);
+        mine.switch_to(next);
     }
     with(|state| state.threads[me.0].timed_out)
-}
-
-/// Waits for the baton. If a simulated thread has just exited, then joins its real thread, which
-/// could otherwise still modify the heap.
-fn take_baton(mine: &AtomicU32) {
-    while mine.load(Ordering::Acquire) == 0 {
-        real::wait(mine, 0);
-    }
-    if let Some(ending) = with(|state| state.ending.take()) {
-        // SAFETY: Each thread is joined only here, and once.
-        unsafe { real::pthread_join(ending, std::ptr::null_mut()) };
-    }
 }
 
 /// Lets another thread run, if one is ready.
@@ -322,29 +319,24 @@ pub(super) fn futex_wake(me: ThreadId, address: usize, count: i64) -> i64 {
     woken
 }
 
-/// Registers a thread that the caller is about to start.
-pub(super) fn new_thread(parent: ThreadId) -> ThreadId {
+/// Starts a thread that runs `main`.
+pub(super) fn spawn(parent: ThreadId, main: impl FnOnce() + 'static) -> ThreadId {
     let chosen = STARTS_IN.get();
     with(|state| {
-        let process = chosen.unwrap_or_else(|| state.process_of(parent));
-        state.add_thread(process)
+        let me = ThreadId(state.threads.len());
+        let context = Context::new(Box::new(move || {
+            ME.set(me.0);
+            main();
+            exit(me);
+        }));
+        let context = context.unwrap_or_else(|error| die(&format!("starting a thread: {error}")));
+        state.add_thread(chosen.unwrap_or_else(|| state.process_of(parent)), context)
     })
 }
 
-/// First step of a new thread.
-pub(super) fn enter(me: ThreadId, baton: &'static AtomicU32) {
-    ME.set(me.0);
-    take_baton(baton);
-}
-
-pub(super) fn baton(thread: ThreadId) -> &'static AtomicU32 {
-    with(|state| state.threads[thread.0].baton)
-}
-
-/// Last step of a thread. Passes the baton on; the next thread first joins this one.
-pub(super) fn exit(me: ThreadId, real_thread: pthread_t) {
-    let next = with(|state| {
-        state.threads[me.0].doing = Doing::Exited;
+/// Ends the calling thread. Does not return.
+fn exit(me: ThreadId) {
+    with(|state| {
         state.live.retain(|id| *id != me);
         for id in &state.live {
             let thread = &mut state.threads[id.0];
@@ -352,13 +344,8 @@ pub(super) fn exit(me: ThreadId, real_thread: pthread_t) {
                 thread.doing = Doing::Running;
             }
         }
-        state.ending = Some(real_thread);
-        let chosen = state.choose();
-        state.threads[chosen.0].baton
     });
-    ME.set(OUTSIDE);
-    next.store(1, Ordering::Release);
-    real::wake(next);
+    give_way(me, Doing::Exited);
 }
 
 /// Waits until a thread has exited.

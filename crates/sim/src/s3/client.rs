@@ -188,8 +188,13 @@ impl Client {
                 self.call("PUT", bucket).await?;
             }
         }
-        let enable = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
-        self.put("/versioned?versioning=", enable.into()).await.map(drop)
+        self.set_versioning("Enabled").await
+    }
+
+    pub(super) async fn set_versioning(&self, status: &str) -> Result<(), String> {
+        let body =
+            format!("<VersioningConfiguration><Status>{status}</Status></VersioningConfiguration>");
+        self.put("/versioned?versioning=", body.into()).await.map(drop)
     }
 
     /// Writes and reads five objects through each gateway.

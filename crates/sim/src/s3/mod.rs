@@ -1,6 +1,7 @@
 //! Workloads of S3 clients. Each one checks responses while faults occur, and verifies its objects
 //! afterwards. A write without a clear response may take effect at any later time, or never.
 
+mod archive;
 mod client;
 mod commits;
 mod listing;
@@ -12,6 +13,7 @@ mod versions;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub(crate) use archive::Archive;
 use async_trait::async_trait;
 pub(crate) use client::{ACCESS_KEY, Client, SECRET_KEY};
 use runtime::Shutdown;
@@ -31,7 +33,7 @@ pub(crate) struct Workloads(JoinSet<Box<dyn Workload>>);
 
 impl Workloads {
     /// Starts all workloads, each at a pace that the seed chooses. They run until `stop` starts.
-    pub(crate) fn start(client: &Arc<Client>, stop: &Shutdown) -> Self {
+    pub(crate) fn start(client: &Arc<Client>, archive: Option<Archive>, stop: &Shutdown) -> Self {
         let all: [(Box<dyn Workload>, u64); 9] = [
             (Box::new(registers::Registers::new(0)), 1),
             (Box::new(registers::Registers::new(1)), 1),
@@ -44,7 +46,8 @@ impl Workloads {
             (Box::<commits::Commits>::default(), 8),
         ];
         let mut tasks = JoinSet::new();
-        for (mut workload, slowness) in all {
+        let archive = archive.map(|archive| (Box::new(archive) as Box<dyn Workload>, 20));
+        for (mut workload, slowness) in all.into_iter().chain(archive) {
             let (client, stop) = (Arc::clone(client), stop.clone());
             let max_pause = slowness * (300 + os::below(1000));
             tasks.spawn(async move {

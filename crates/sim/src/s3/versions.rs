@@ -1,5 +1,6 @@
 //! Versions and delete markers of one key. A request that is applied twice leaves an extra version,
-//! so this workload also checks exactly-once execution.
+//! so this workload also checks exactly-once execution. While versioning is suspended, each write
+//! replaces the version `null`.
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -10,6 +11,7 @@ use crate::counters::count;
 use crate::os;
 
 const KEY: &str = "/versioned/key";
+const NULL: &str = "null";
 
 #[derive(Default)]
 pub(super) struct Versions {
@@ -29,10 +31,16 @@ struct Version {
 #[async_trait]
 impl Workload for Versions {
     async fn step(&mut self, client: &Client) -> Result<(), String> {
+        match os::below(20) {
+            0 => return client.set_versioning("Suspended").await,
+            1..4 => return client.set_versioning("Enabled").await,
+            _ => {}
+        }
         // One step in four deletes a version.
         let chosen = os::below(4 * self.known.len() as u64) as usize;
         if let Some(version) = self.known.get_mut(chosen)
             && version.presence != Presence::Deleted
+            && version.id != NULL
         {
             version.presence = Presence::Unknown;
             client.call("DELETE", &format!("{KEY}?versionId={}", version.id)).await?;
@@ -45,15 +53,26 @@ impl Workload for Versions {
             None => client.call("DELETE", KEY).await,
         };
         self.unknown += usize::from(answer.is_err());
-        let id = answer?.header("x-amz-version-id");
+        let mut id = answer?.header("x-amz-version-id");
+        // The response to a PUT does not name the version `null`.
+        if id.is_empty() || id == NULL {
+            id = NULL.to_owned();
+            self.known.retain(|version| version.id != NULL);
+        }
         self.known.push(Version { id, body, presence: Presence::Present });
         Ok(())
     }
 
     async fn verify(&self, client: &Client) -> Result<(), String> {
         let listed = client.call("GET", "/versioned?versions=").await?.elements("VersionId");
+        let nulls = listed.iter().filter(|id| *id == NULL).count();
+        client.expect(nulls <= 1, || format!("a key has {nulls} versions `null`"));
         let mut positions = Vec::new();
         for Version { id, body, presence } in self.known.iter().rev() {
+            // A write with an unknown outcome may have replaced this version.
+            if id == NULL && self.unknown > 0 {
+                continue;
+            }
             let position = listed.iter().position(|listed| listed == id);
             client.expect(presence.allows(position.is_some()), || {
                 format!("version {id} should be {presence:?}")
@@ -68,7 +87,7 @@ impl Workload for Versions {
         client.expect(positions.is_sorted_by(|a, b| a < b), || {
             format!("versions are out of order: {listed:?}")
         });
-        client.expect(listed.len() <= positions.len() + self.unknown, || {
+        client.expect(listed.len() <= positions.len() + self.unknown + nulls, || {
             format!("there are more versions than requests: {listed:?}")
         });
         Ok(())

@@ -6,21 +6,26 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use om_api::{AccessKeyId, DisplayUser, EnsureUser, KeyPair, Om, OmClient, SecretKey, UserId};
+use raft_node::Core;
 use rpc::{LeaderCaller, PeerRole};
 use runtime::Shutdown;
 use types::Endpoint;
 
 use super::inspector::Inspector;
+use super::upgrade::SavedDisks;
 use super::{Plan, Report, coverage, group, watch_panics};
 use crate::cluster::{Cluster, Machine, Violations};
+use crate::counters::count;
 use crate::nemesis::{Fault, Nemesis};
 use crate::network::Network;
 use crate::os::{self, Power};
 use crate::process::Probe;
 use crate::roles::context;
-use crate::roles::node::{Deployment, Node, Role};
-use crate::s3::{self, Client, Workloads};
+use crate::roles::node::{Deployment, GroupMember, Node, Role};
+use crate::s3::{self, Archive, Client, Workloads};
 
+/// Duration of the faults during the first start, which one seed in four has.
+const FIRST_START: Duration = Duration::from_secs(3);
 /// Time without faults within which every gateway must serve writes and reads.
 const SERVES_WITHIN: Duration = Duration::from_secs(60);
 /// Time without faults within which all replicas must be restored and unused blocks be freed.
@@ -30,11 +35,11 @@ fn endpoints(role: &str, count: u64) -> Vec<Endpoint> {
     (1..=count).map(|number| Endpoint(format!("{role}-{number}"))).collect()
 }
 
-/// Creates the machines. The seed chooses their number and settings.
-fn build(dir: &Path) -> (Cluster, Inspector, Client) {
+/// Creates the machines. The seed chooses their settings.
+fn build(dir: &Path, oms: u64, datanodes: u64) -> (Cluster, Inspector, Client) {
     let deployment = Arc::new(Deployment {
         network: Network::default(),
-        oms: endpoints("om", if os::below(5) == 0 { 5 } else { 3 }),
+        oms: endpoints("om", oms),
         scms: endpoints("scm", 3),
         compaction: group::compaction(60),
         small_write: os::below(2) * (64 << 10),
@@ -42,9 +47,9 @@ fn build(dir: &Path) -> (Cluster, Inspector, Client) {
     });
     let mut builder = Builder { dir, deployment: Arc::clone(&deployment), machines: Vec::new() };
     let inspector = Inspector {
-        scms: builder.add(&deployment.scms, Role::Scm),
-        oms: builder.add(&deployment.oms, Role::Om),
-        datanodes: builder.add(&endpoints("dn", 3 + os::below(3)), Role::Datanode),
+        scms: builder.add_group(&deployment.scms, Role::Scm),
+        oms: builder.add_group(&deployment.oms, Role::Om),
+        datanodes: builder.add(&endpoints("dn", datanodes), Role::Datanode),
         deployment: Arc::clone(&deployment),
         violations: Violations::default(),
     };
@@ -65,6 +70,21 @@ struct Builder<'a> {
 }
 
 impl Builder<'_> {
+    fn add_group<C: Core>(
+        &mut self,
+        all: &[Endpoint],
+        role: fn(GroupMember<C>) -> Role,
+    ) -> Vec<GroupMember<C>> {
+        let members = self.add(all, role);
+        for machine in self.machines.iter_mut().filter(|machine| all.contains(&machine.endpoint)) {
+            let (members, leaving) = (members.clone(), machine.endpoint.clone());
+            machine.leave_group = Some(Box::new(move || {
+                members.iter().for_each(|member| remove_if_leading(member, leaving.clone()));
+            }));
+        }
+        members
+    }
+
     fn add<T: Clone>(&mut self, all: &[Endpoint], role: fn(Probe<T>) -> Role) -> Vec<Probe<T>> {
         let expendable = &all[os::below(all.len() as u64) as usize];
         let add = |me: &Endpoint| {
@@ -85,11 +105,57 @@ impl Builder<'_> {
     }
 }
 
+fn remove_if_leading<C: Core>(member: &GroupMember<C>, leaving: Endpoint) {
+    member.spawn(|(group, _)| async move {
+        let found = group.status().members.into_iter().find(|known| known.endpoint == leaving);
+        if let Some(found) = found.filter(|_| group.is_leader())
+            && group.remove(found.id, context().deadline).await.is_ok()
+        {
+            count("RemovedMember");
+        }
+    });
+}
+
+/// Starts a small cluster, writes the [`Archive`], and cuts the power.
+pub(crate) async fn save_disks(dir: &Path) -> Result<SavedDisks, String> {
+    let (mut cluster, inspector, client) = build(dir, 3, 3);
+    start(&mut cluster, &inspector, &client).await?;
+    Archive::write(&client).await?;
+    eventually(&mut cluster, "converge", HEALS_WITHIN, async || inspector.check_replicas().await)
+        .await?;
+    client.check_service().await?;
+    for machine in &mut cluster.machines {
+        machine.kill(&cluster.network, Power::Lost);
+    }
+    let saved = SavedDisks::from_cluster(&cluster, inspector.deployment.written.lock().clone());
+    std::mem::forget((cluster, inspector, client));
+    Ok(saved)
+}
+
 pub(crate) async fn run(dir: &Path, plan: &Plan) -> Report {
-    let (mut cluster, inspector, client) = build(dir);
+    let (archive, oms) = match os::below(10) {
+        0 => (Some(Archive), 3),
+        1 | 2 => (None, 5),
+        _ => (None, 3),
+    };
+    let (mut cluster, inspector, client) = build(dir, oms, 3 + os::below(3));
     watch_panics(&cluster.violations);
+    if archive.is_some() {
+        let saved = SavedDisks::earlier_release();
+        saved.restore(&cluster);
+        *inspector.deployment.written.lock() = saved.written;
+        // Move the clock past the time at which the disks were saved.
+        tokio::time::sleep(Duration::from_secs(15)).await;
+    }
     let (client, mut nemesis) = (Arc::new(client), Nemesis::new(&plan.faults, &cluster));
-    if let Err(violation) = phases(&mut cluster, &inspector, &client, &mut nemesis, plan).await {
+    if os::below(4) == 0 {
+        count("FaultsInFirstStart");
+        cluster.machines.iter_mut().for_each(Machine::start);
+        nemesis.run(&mut cluster, os::now() + plan.length.min(FIRST_START)).await;
+        restart_failed_datanodes(&mut cluster);
+    }
+    let phases = phases(&mut cluster, &inspector, &client, archive, &mut nemesis, plan);
+    if let Err(violation) = phases.await {
         cluster.violations.add(violation);
         inspector.log_state().await;
     }
@@ -106,29 +172,41 @@ pub(crate) async fn run(dir: &Path, plan: &Plan) -> Report {
     report
 }
 
-async fn phases(
+async fn start(
     cluster: &mut Cluster,
     inspector: &Inspector,
-    client: &Arc<Client>,
-    nemesis: &mut Nemesis,
-    plan: &Plan,
+    client: &Client,
 ) -> Result<(), String> {
     eventually(cluster, "start", SERVES_WITHIN, async || {
         create_user(&inspector.deployment).await?;
         client.create_buckets().await?;
         client.check_service().await
     })
-    .await?;
+    .await
+}
 
-    let stop = Shutdown::default();
-    let workloads = Workloads::start(client, &stop);
-    tokio::time::sleep(Duration::from_secs(2)).await;
-    nemesis.run(cluster, os::now() + plan.length).await;
-    stop.start();
-    // A datanode takes a failed disk out of service until an operator restarts it.
+/// A datanode takes a failed disk out of service until an operator restarts it.
+fn restart_failed_datanodes(cluster: &mut Cluster) {
     for machine in cluster.machines.iter_mut().filter(|one| one.has_blocks && one.is_excused) {
         machine.kill(&cluster.network, Power::Kept);
     }
+}
+
+async fn phases(
+    cluster: &mut Cluster,
+    inspector: &Inspector,
+    client: &Arc<Client>,
+    archive: Option<Archive>,
+    nemesis: &mut Nemesis,
+    plan: &Plan,
+) -> Result<(), String> {
+    start(cluster, inspector, client).await?;
+    let stop = Shutdown::default();
+    let workloads = Workloads::start(client, archive, &stop);
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    nemesis.run(cluster, os::now() + plan.length).await;
+    stop.start();
+    restart_failed_datanodes(cluster);
 
     eventually(cluster, "serve requests", SERVES_WITHIN, async || client.check_service().await)
         .await?;

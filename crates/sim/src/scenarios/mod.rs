@@ -4,6 +4,7 @@ pub(crate) mod cluster;
 mod group;
 mod inspector;
 pub(crate) mod raft;
+pub(crate) mod upgrade;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -69,6 +70,7 @@ fn coverage(cluster: &Cluster, nemesis: &Nemesis) -> BTreeMap<String, u64> {
             slow_syncs,
             bad_reads,
             flipped_bits,
+            dropped_writes,
             interrupted_syncs,
         } = machine.disk.stats();
         add("LostPage", lost_pages);
@@ -80,6 +82,7 @@ fn coverage(cluster: &Cluster, nemesis: &Nemesis) -> BTreeMap<String, u64> {
         add("SlowSync", slow_syncs);
         add("BadRead", bad_reads);
         add("FlippedBit", flipped_bits);
+        add("DroppedWrite", dropped_writes);
         add("InterruptedSync", interrupted_syncs);
     }
     counts.extend(crate::counters::all());
