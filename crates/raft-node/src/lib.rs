@@ -34,6 +34,6 @@ pub use host::RaftHost;
 pub use machine::{Command, Core, Entry, SnapshotSink, SnapshotSource, StateMachine};
 pub use progress::{LogPosition, Progress};
 pub use status::{GroupStatus, Leadership, MemberStatus};
-pub use table::{ScanStats, StateDigest, TableMachine, TableOptions};
+pub use table::{ScanStats, StateDigest, TableMachine, TableOptions, create_database};
 pub use transport::{ConnectTransport, LocalNetwork, NoPeers, RaftTransport};
 pub use wal::{WalOptions, WalRepair, repair_wal};

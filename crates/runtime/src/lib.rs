@@ -7,6 +7,7 @@ mod clock;
 mod entropy;
 mod latest;
 mod mounts;
+mod page_cache;
 mod reconcile;
 mod shutdown;
 
@@ -14,5 +15,6 @@ pub use clock::{Clock, ManualClock, SystemClock};
 pub use entropy::{Entropy, SeededEntropy, SystemEntropy};
 pub use latest::RecentRequests;
 pub use mounts::{Mount, find_mount, missing_mount};
+pub use page_cache::drop_cached_pages;
 pub use reconcile::{PassError, PassStatus, Reconcile, ReconcileStatus, Reconcilers, Requeue};
 pub use shutdown::{Shutdown, wait_for_signal};

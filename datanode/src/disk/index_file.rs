@@ -50,6 +50,7 @@ impl IndexFile {
             .write(true)
             .mode(0o600)
             .open(path)?;
+        runtime::drop_cached_pages(&file)?;
         Ok(Self { file, io: Arc::clone(io), state: Arc::clone(state) })
     }
 

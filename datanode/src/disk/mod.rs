@@ -185,6 +185,7 @@ impl Disk {
                 }
             }
         }
+        raft_node::create_database(&root.join(INDEX)).map_err(io_error("creating the index in"))?;
         let io = Arc::new(DiskIo::new(Ballast::open(root, config.ballast_bytes)));
         let index = Index::open(&root.join(INDEX), config.index_cache_bytes, &io)
             .map_err(|error| StartError::Disk { path: root.to_path_buf(), fault: error.into() })?;

@@ -12,6 +12,7 @@
 
 mod answers;
 mod checks;
+mod creation;
 mod faults;
 mod layers;
 mod overlay;
@@ -36,6 +37,7 @@ use crate::{
 };
 use answers::AnswerCache;
 use checks::Checks;
+pub use creation::create_database;
 use faults::Faults;
 use layers::{Batch, Layers};
 use overlay::Overlay;
@@ -83,6 +85,7 @@ impl<C: Core> TableMachine<C> {
     /// Opens the tables in the redb file at `path`, or creates the file.
     pub fn open(path: &Path, core: C, options: TableOptions) -> Result<Arc<Self>, OpenError> {
         snapshot::discard_incoming(path)?;
+        create_database(path).map_err(OpenError::io("creating", path))?;
         let store = Store::open(path, options.cache_bytes)?;
         let view = View::new(store.pin()?);
         let shared = Shared {

@@ -81,7 +81,10 @@ impl Store {
             .truncate(false)
             .mode(0o600)
             .open(path);
-        let synced = file.and_then(|file| crate::wal::sync_parent(path).map(|()| file));
+        let synced = file.and_then(|file| {
+            runtime::drop_cached_pages(&file)?;
+            crate::wal::sync_parent(path).map(|()| file)
+        });
         let file =
             synced.map_err(|error| StorageFault(format!("opening {}: {error}", path.display())))?;
         guarded("opening the tables", || {

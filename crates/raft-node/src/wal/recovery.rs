@@ -10,6 +10,8 @@
 //! with an older run number is stale.
 
 use std::collections::{BTreeMap, HashMap};
+use std::io;
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -55,6 +57,8 @@ pub(super) fn recover(dir: &Path, cache_limit: u64) -> Result<Recovered, OpenErr
         }
         let segment = Arc::new(segment);
         let end = replay.segment(&segment)?;
+        rewrite_unsynced(&segment, synced, end.offset)
+            .map_err(OpenError::io("writing", &segment.path))?;
         index.segments.insert(segment.sequence, Arc::clone(&segment));
         last = Some((segment, end));
     }
@@ -64,6 +68,26 @@ pub(super) fn recover(dir: &Path, cache_limit: u64) -> Result<Recovered, OpenErr
     let tail = last.filter(|(_, end)| !end.sealed);
     let tail = tail.map(|(segment, End { offset, moment, .. })| Tail { segment, offset, moment });
     Ok(Recovered { index, tail })
+}
+
+/// Writes and syncs the frames between the sync marker and `end` again.
+///
+/// If the last run ended with a failed sync, these frames may exist only in the page cache, where
+/// they count as clean, so no later sync would store them. After a power failure, the log would
+/// have a hole that is followed by acknowledged entries.
+fn rewrite_unsynced(segment: &Segment, synced: Option<SyncedEnd>, end: u64) -> io::Result<()> {
+    const STEP: u64 = 1 << 20;
+    let start = match synced {
+        Some(synced) if synced.segment > segment.sequence => end,
+        Some(synced) if synced.segment == segment.sequence => synced.offset,
+        _ => FIRST_FRAME,
+    };
+    for at in (start..end).step_by(STEP as usize) {
+        let mut bytes = vec![0; STEP.min(end - at) as usize];
+        segment.file.read_exact_at(&mut bytes, at)?;
+        segment.file.write_all_at(&bytes, at)?;
+    }
+    if start < end { segment.file.sync_data() } else { Ok(()) }
 }
 
 fn damaged(dir: &Path, file: &Path, offset: u64, what: String) -> OpenError {
