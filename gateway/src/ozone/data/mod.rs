@@ -4,6 +4,7 @@
 //! the object ID, and its local ID is the block index. Each request carries a token that specifies
 //! which object the client may access, and on whose behalf.
 
+mod batched_writes;
 mod paced_response;
 mod read_ahead;
 mod reads;

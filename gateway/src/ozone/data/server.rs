@@ -31,6 +31,7 @@ use tonic_prost::ProstCodec;
 use tower::Service;
 use tracing::debug;
 
+use super::batched_writes::BatchedWrites;
 use super::paced_response::{PacedResponse, Watch};
 use crate::front::ConnectionTable;
 use crate::memory::{MemoryUser, Pace};
@@ -114,13 +115,17 @@ async fn serve_stream(
         .keep_alive_interval(PING_EVERY)
         .keep_alive_timeout(PING_TIMEOUT);
     let service = TowerToHyperService::new(service);
-    let connection = server.serve_connection(TokioIo::new(stream), service);
-    tokio::pin!(connection);
-    tokio::select! {
-        served = connection.as_mut() => return served.map_err(Into::into),
-        () = stopping.started() => connection.as_mut().graceful_shutdown(),
-    }
-    connection.await.map_err(Into::into)
+    let stream = BatchedWrites::new(stream);
+    let connection = server.serve_connection(TokioIo::new(stream.clone()), service);
+    let serving = async {
+        tokio::pin!(connection);
+        tokio::select! {
+            served = connection.as_mut() => return served,
+            () = stopping.started() => connection.as_mut().graceful_shutdown(),
+        }
+        connection.await
+    };
+    Ok(stream.drive(serving).await??)
 }
 
 /// The only gRPC service on the port.
