@@ -49,7 +49,10 @@ impl Violations {
     pub(crate) fn add(&self, what: String) {
         os::trace("violation");
         tracing::error!(what, "violation");
-        self.0.lock().push(what);
+        let mut known = self.0.lock();
+        if !known.contains(&what) {
+            known.push(what);
+        }
     }
 
     pub(crate) fn all(&self) -> Vec<String> {

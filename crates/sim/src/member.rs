@@ -17,7 +17,7 @@ use types::{Endpoint, GroupId, MemberId};
 
 use crate::network::{Connector, Network};
 use crate::os::DiskId;
-use crate::planted::{Bug, with_bugs};
+use crate::planted::{Bug, refuse_unfinished_segment, with_bugs};
 use crate::process::Process;
 
 /// Service that a group replicates.
@@ -118,6 +118,7 @@ impl<R: Role> Member<R> {
         let connector = self.network.connect(endpoint, R::ROLE);
         let transport = Arc::new(ConnectTransport::new(connector.clone()));
         let shutdown = Shutdown::default();
+        refuse_unfinished_segment(&self.host_config().dir)?;
         let opened = RaftHost::open(self.host_config(), transport, shutdown.clone()).await;
         let host = opened.map_err(|error| format!("cannot open the log: {error}"))?;
         let options = TableOptions { cache_bytes: 1 << 20, ..TableOptions::default() };

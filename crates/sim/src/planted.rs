@@ -3,6 +3,8 @@
 //! They are outside the production code: in the simulated disk, in a wrapper around the state
 //! machine, or in a service that only the simulation uses. A release therefore cannot contain them.
 
+use std::fs::DirEntry;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 
@@ -24,7 +26,7 @@ pub(crate) enum Bug {
     EarlyPurge,
     /// A snapshot lacks its last frame.
     IncompleteSnapshot,
-    /// A member that has lost its disk rejoins under its old id.
+    /// A member that has lost its disk rejoins under its old id. This was a real bug.
     WipedMember,
     /// The leader serves lease reads, which can be stale after its process has been paused.
     StaleLease,
@@ -45,6 +47,12 @@ pub(crate) enum Bug {
     StaleRepair,
     /// The OM forgets freed blocks without reporting them to the SCM.
     ForgottenDeletion,
+    /// A member whose join was interrupted does not ask for admission again. This was a real bug.
+    AbandonedJoin,
+    /// A datanode with a full disk skips the bytes of a log entry. This was a real bug.
+    SkippedWhenFull,
+    /// A process does not start if it finds an unfinished log segment. This was a real bug.
+    RefusedSegment,
 }
 
 /// Number of the planted bug plus one, or zero if there is none.
@@ -63,12 +71,24 @@ impl Bug {
                 | Self::FreedSharedBlock
                 | Self::StaleRepair
                 | Self::ForgottenDeletion
+                | Self::AbandonedJoin
+                | Self::SkippedWhenFull
         )
     }
 
     pub(crate) fn is_planted(self) -> bool {
         PLANTED.load(Ordering::Relaxed) == self as u8 + 1
     }
+}
+
+/// Implements [`Bug::RefusedSegment`].
+pub(crate) fn refuse_unfinished_segment(log: &Path) -> Result<(), String> {
+    let mut files = std::fs::read_dir(log).into_iter().flatten().flatten();
+    let is_unfinished = |file: DirEntry| file.file_name().to_string_lossy().starts_with("spare-");
+    if Bug::RefusedSegment.is_planted() && files.any(is_unfinished) {
+        return Err("a segment of the log is unfinished".to_owned());
+    }
+    Ok(())
 }
 
 /// Returns the state machine with the planted bug, if the bug affects state machines.

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::fs::{self, File, OpenOptions};
 use std::io;
+use std::ops::Range;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
@@ -345,11 +346,28 @@ impl Disk {
     /// until a power failure.
     pub(super) fn sync_failed(&mut self, inode: u64) {
         self.stats.failed_syncs += 1;
+        let length = self.length(inode);
         if let Some(tracked) = self.files.get_mut(&inode) {
-            for (page, bytes) in std::mem::take(&mut tracked.former) {
+            // Appended pages have never been stored, so the disk has zeros there.
+            let appended = tracked.synced_length.div_ceil(PAGE)..length.div_ceil(PAGE);
+            let zeros =
+                appended.map(|page| (page, vec![0; PAGE.min(length - page * PAGE) as usize]));
+            for (page, bytes) in std::mem::take(&mut tracked.former).into_iter().chain(zeros) {
                 tracked.failed.entry(page).or_insert(bytes);
             }
+            tracked.synced_length = length;
         }
+    }
+
+    pub(super) fn drop_cached(&mut self, inode: u64, range: Range<u64>) -> io::Result<()> {
+        let Some(Tracked { file, former, failed, .. }) = self.files.get_mut(&inode) else {
+            return Ok(());
+        };
+        let pages = range.start.div_ceil(PAGE)..range.end / PAGE;
+        // Pages that have changed again are dirty, so they stay in the cache.
+        failed
+            .extract_if(.., |page, _| pages.contains(page) && !former.contains_key(page))
+            .try_for_each(|(page, stored)| file.write_all_at(&stored, page * PAGE))
     }
 
     pub(super) fn created_folder(&mut self, path: &Path) {

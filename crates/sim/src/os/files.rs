@@ -375,6 +375,7 @@ unsafe extern "C" fn pwritev64(
         Ok(()) if is_dropped(file) => length as ssize_t,
         // SAFETY: The caller upholds the contract.
         Ok(()) => unsafe { real::pwritev64(file, slices, count, offset) },
+        Err(libc::ENOSPC) if Bug::SkippedWhenFull.is_planted() => length as ssize_t,
         Err(error) => fail(error) as ssize_t,
     }
 }
@@ -386,6 +387,23 @@ extern "C" fn fallocate64(file: c_int, mode: c_int, offset: i64, length: i64) ->
         // SAFETY: Has no preconditions.
         Ok(()) => unsafe { real::fallocate64(file, mode, offset, length) },
         Err(error) => fail(error),
+    }
+}
+
+/// Drops cached pages. Those whose sync has failed go back to their content on the disk.
+#[unsafe(no_mangle)]
+extern "C" fn posix_fadvise64(file: c_int, offset: i64, length: i64, advice: c_int) -> c_int {
+    let (from, length) = (offset.cast_unsigned(), length.cast_unsigned());
+    let end = if length == 0 { u64::MAX } else { from + length };
+    match place(file) {
+        Ok(Some(place)) if advice == libc::POSIX_FADV_DONTNEED => {
+            let dropped =
+                disk::with(place.disk, |disk, _| disk.drop_cached(place.inode, from..end));
+            outcome(dropped).err().unwrap_or(0)
+        }
+        // SAFETY: Has no preconditions.
+        Ok(_) => unsafe { real::posix_fadvise64(file, offset, length.cast_signed(), advice) },
+        Err(error) => error,
     }
 }
 

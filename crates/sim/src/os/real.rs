@@ -70,6 +70,7 @@ real! {
     linkat(
         from_folder: c_int, from: *const c_char, to_folder: c_int, to: *const c_char, flags: c_int
     ) -> c_int;
+    posix_fadvise64(file: c_int, offset: i64, length: i64, advice: c_int) -> c_int;
     fsync(file: c_int) -> c_int;
     fdatasync(file: c_int) -> c_int;
     rename(from: *const c_char, to: *const c_char) -> c_int;

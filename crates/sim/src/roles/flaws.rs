@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,10 +10,12 @@ use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 use datanode_api::{ByteStream, CopyRecord, ExportKind};
 use futures_util::{StreamExt, TryStreamExt, stream};
-use rpc::{CallContext, CallFault, Caller, LeaderCaller, MethodId, Reply};
+use rpc::{CallContext, CallFault, Caller, Connect, LeaderCaller, MethodId, PeerRole, Reply};
 use scm_api::{DeleteBlocks, Scm, ScmClient};
+use types::Endpoint;
 
 use super::{context, live_blocks};
+use crate::network::Network;
 use crate::planted::Bug;
 
 const DELETE_BLOCKS: MethodId = MethodId { service: 2, method: 6 };
@@ -33,6 +36,15 @@ impl Caller for ScmCaller {
         }
         self.0.call(method, cx, request).await
     }
+}
+
+/// Implements [`Bug::AbandonedJoin`]: a process that starts with a member id gets no connections
+/// for forming the group.
+pub(super) fn formation_connector(dir: &Path, connector: Arc<dyn Connect>) -> Arc<dyn Connect> {
+    if Bug::AbandonedJoin.is_planted() && dir.join("member").exists() {
+        return Network::default().connect(&Endpoint(String::new()), PeerRole::Om);
+    }
+    connector
 }
 
 /// Implements [`Bug::FreedSharedBlock`].

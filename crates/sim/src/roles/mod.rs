@@ -17,7 +17,7 @@ use types::{BlockId, RequestId};
 use crate::os;
 
 /// Client timeout. Some elections take longer.
-const TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(crate) fn context() -> CallContext {
     let id = (u128::from(os::random()) << 64) | u128::from(os::random());

@@ -15,7 +15,7 @@ use raft_node::{
     CompactionPolicy, ConnectTransport, Core, Group, HostConfig, RaftHost, TableMachine,
     TableOptions, WalOptions,
 };
-use rpc::{Connect, LeaderCaller, PeerRole, Service};
+use rpc::{LeaderCaller, PeerRole, Service};
 use runtime::{Clock, Entropy, Shutdown, SystemClock, SystemEntropy};
 use scm_api::{ScmClient, ScmServer};
 use server_membership::clocks::{ClocksServer, ClusterClock};
@@ -196,7 +196,7 @@ impl Start {
             Arc::new(ClocksServer(self.clock.clone())),
         ]);
         let roster = Roster { me: self.node.me.clone(), all: all.to_vec() };
-        let connect: Arc<dyn Connect> = self.connector.clone();
+        let connect = flaws::formation_connector(&self.node.dir, self.connector.clone());
         Ok(forming.run(&roster, machine.clone(), &connect, &self.shutdown).await?)
     }
 

@@ -20,8 +20,8 @@ use crate::nemesis::{Fault, Nemesis};
 use crate::network::Network;
 use crate::os::{self, Power};
 use crate::process::Probe;
-use crate::roles::context;
 use crate::roles::node::{Deployment, GroupMember, Node, Role};
+use crate::roles::{TIMEOUT, context};
 use crate::s3::{self, Archive, Client, Workloads};
 
 /// Duration of the faults during the first start, which one seed in four has.
@@ -227,6 +227,14 @@ async fn phases(
             inspector.check_leaks().await
         })
         .await?;
+    }
+    // A member asks for admission only when it starts, and its removal may have come later.
+    if nemesis.counts.contains_key(&Fault::RemoveMember) {
+        tokio::time::sleep(TIMEOUT).await;
+        let members = cluster.machines.iter_mut().filter(|one| one.leave_group.is_some());
+        members
+            .filter(|one| one.is_expendable)
+            .for_each(|one| one.kill(&cluster.network, Power::Kept));
     }
     eventually(cluster, "converge", HEALS_WITHIN, async || {
         inspector.check_groups().await?;
