@@ -39,6 +39,12 @@ def library():
     return path
 
 
+def wait_for_end(process, within):
+    """Waits until the process has exited because of a fault."""
+    assert process.wait(within) == 1, process.log_tail()
+    assert "; exiting" in process.log_tail(), process.log_tail()
+
+
 class Faults:
     """The faults of one process, or of several that share a machine."""
 

@@ -18,6 +18,8 @@ from harness.tools import is_missing
 # EXT4_IOC_SHUTDOWN and XFS_IOC_GOINGDOWN have the same number. Flag 2 prevents the kernel from
 # flushing the journal first.
 SHUTDOWN, WITHOUT_JOURNAL = 0x8004587D, 2
+# Sizes of small disks that `mkfs` accepts.
+MIN_SIZES = {"ext4": 16 << 20, "xfs": 320 << 20}
 
 
 class VirtualDisk:
@@ -25,6 +27,7 @@ class VirtualDisk:
 
     def __init__(self, image, folder, size=8 << 30, kind="ext4"):
         self.image, self.folder = pathlib.Path(image), pathlib.Path(folder)
+        self.kind = kind
         self.folder.mkdir(parents=True, exist_ok=True)
         with open(self.image, "wb") as file:
             file.truncate(size)
@@ -81,14 +84,14 @@ class VirtualDisk:
         self.unmount()
 
 
-def is_available():
-    """Whether this machine lets us mount and shut down a file system."""
-    if is_missing("mkfs.ext4"):
+def is_available(kind="ext4"):
+    """Whether this machine lets us mount and shut down a file system of this kind."""
+    if is_missing(f"mkfs.{kind}"):
         return False
     with tempfile.TemporaryDirectory() as folder:
         folder = pathlib.Path(folder)
         try:
-            with VirtualDisk(folder / "image", folder / "mounted", size=16 << 20) as disk:
+            with VirtualDisk(folder / "image", folder / "mounted", MIN_SIZES[kind], kind) as disk:
                 disk.cut()
             return True
         except (OSError, subprocess.CalledProcessError):

@@ -71,7 +71,7 @@ class Worker(threading.Thread):
 
     def run(self):
         try:
-            while not self.load.stopping.is_set():
+            while not self.load.stopping.wait(self.load.pause):
                 try:
                     self.step()
                 except (ClientError, BotoCoreError) as error:
@@ -109,7 +109,7 @@ class Worker(threading.Thread):
             self.client.put_object(Bucket=self.load.bucket, Key=key, Body=body)
         value.settled = new
         value.open.discard(new)
-        self.load.acknowledged(self.number)
+        self.load.acknowledged(is_upload=True)
         if self.load.read_back:
             self.turn += 1
             self.check(key, self.client)
@@ -133,7 +133,7 @@ class Worker(threading.Thread):
         self.client.delete_object(Bucket=self.load.bucket, Key=key)
         value.settled = None
         value.open.discard(None)
-        self.load.acknowledged(self.number)
+        self.load.acknowledged(is_upload=False)
 
     def check(self, key, client):
         """Reads the key and checks that its content is allowed.
@@ -167,7 +167,9 @@ class Workload:
     """Runs `clients` threads against `endpoints`. By default, each retries as often as an SDK does.
 
     With `read_back`, each client reads an object through the next endpoint as soon as its PUT has
-    returned.
+    returned. `pause` is the time between two steps of a client, in seconds.
+
+    The clients run from `start` to `stop`, or during a `with` block.
     """
 
     def __init__(
@@ -181,17 +183,29 @@ class Workload:
         retries=4,
         seed=None,
         read_back=False,
+        pause=0,
     ):
         self.endpoints, self.keys, self.bucket = endpoints, keys, bucket
         self.sizes, self.multipart, self.retries = sizes, multipart, retries
-        self.read_back = read_back
+        self.read_back, self.pause = read_back, pause
         self.seed = seed if seed is not None else random.randrange(1 << 32)
         self.stopping = threading.Event()
-        self.errors, self.violations, self.times = [], [], []
+        self.errors, self.violations, self.times, self.upload_times = [], [], [], []
         self.workers = [Worker(self, number) for number in range(clients)]
 
-    def acknowledged(self, _worker):
+    def __enter__(self):
+        return self.start()
+
+    def __exit__(self, error, *_):
+        if error:
+            self.stopping.set()
+        else:
+            self.stop()
+
+    def acknowledged(self, is_upload):
         self.times.append(time.monotonic())
+        if is_upload:
+            self.upload_times.append(time.monotonic())
 
     def start(self):
         for worker in self.workers:
@@ -215,9 +229,16 @@ class Workload:
     def writes_since(self, moment):
         return sum(1 for at in self.times if at >= moment)
 
-    def longest_gap(self, since):
-        """Returns the longest time after `since` without any acknowledged write."""
-        times = [since] + sorted(at for at in self.times if at >= since)
+    def uploads_since(self, moment):
+        return sum(1 for at in self.upload_times if at >= moment)
+
+    def longest_gap(self, since, only_uploads=False):
+        """Returns the longest time after `since` without any acknowledged write.
+
+        With `only_uploads`, deletes do not count, because they succeed without datanodes.
+        """
+        writes = self.upload_times if only_uploads else self.times
+        times = [since] + sorted(at for at in writes if at >= since)
         return max(
             (later - earlier for earlier, later in zip(times, times[1:])), default=float("inf")
         )

@@ -12,6 +12,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 from cluster import Cluster
 from conftest import keys_of
 from harness.clients import boto
+from harness.damage import flip_bit
 from harness.faults import Faults
 from harness.server import ALICE, binary, http_get, wait_until
 from support import body_of
@@ -46,17 +47,9 @@ def readable(s3, count):
 
 
 def damage(data, n):
-    """Changes one byte of an object in the first container file that contains it, and returns that
-    file's objects."""
-    for path in sorted((data / "blocks/containers").glob("*.data")):
-        stored = path.read_bytes()
-        at = stored.find(body(n)[:1000])
-        if at >= 0:
-            with open(path, "r+b") as file:
-                file.seek(at + 2)
-                file.write(b"=")
-            return [n for n in range(100) if body(n)[:1000] in stored]
-    raise AssertionError(f"object {n} is not on the disk")
+    """Damages an object in the first container file that has it, and returns the file's objects."""
+    stored = flip_bit(data, body(n)[:1000]).read_bytes()
+    return [other for other in range(100) if other == n or body(other)[:1000] in stored]
 
 
 def problems(server):

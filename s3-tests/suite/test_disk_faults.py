@@ -12,19 +12,13 @@ from botocore.exceptions import BotoCoreError, ClientError
 from cluster import Cluster
 from conftest import keys_of
 from harness.clients import boto
-from harness.faults import Faults
+from harness.faults import Faults, wait_for_end
 from harness.server import ALICE, binary, wait_until
 from support import keys_in
 
 # Maximum time in seconds until a process exits after a fault. On an idle machine, it takes about 20
 # ms after a failed sync and up to a second after a fault in the tables.
 SOON = 5
-
-
-def wait_for_end(process, within=SOON):
-    """Waits until the process has exited because of a fault."""
-    assert process.wait(within) == 1, process.log_tail()
-    assert "; exiting" in process.log_tail(), process.log_tail()
 
 
 def test_a_server_exits_at_once_after_a_failed_sync(new_server, tmp_path):
@@ -50,7 +44,7 @@ def test_a_server_exits_at_once_after_a_failed_sync(new_server, tmp_path):
     [writer.start() for writer in writers]
     wait_until(lambda: len(stored) > 20, 30, "writes succeed")
     faults.disk("raft/wal-", sync=errno.EIO)
-    wait_for_end(server)
+    wait_for_end(server, SOON)
     [writer.join() for writer in writers]
     assert max(took) < SOON, took
     faults.disk()
