@@ -5,7 +5,7 @@ SHELL := /bin/bash
 .PHONY: help run console test test-console test-long test-hadoop libraries verify fix cluster \
 	cluster-stop bench s3-tests fuzz sim sim-mutants drill-kill drill-power-cut drill-failover \
 	drill-leader drill-outages drill-catchup venv release image image-minio test-image test-chart \
-	test-applications packages test-packages docs bench-hadoop drill-partition prove
+	test-applications packages test-packages docs bench-hadoop drill-partition drill-faults drill-programs prove
 
 PYTHON ?= python3
 # Data directories of `make run` and `make cluster`.
@@ -76,6 +76,7 @@ help:
 	@echo '  make sim-mutants   plant bugs in the simulation and check that it finds them'
 	@echo '  make drill-kill | drill-power-cut | drill-failover | drill-leader | drill-catchup | drill-partition'
 	@echo '                     kill processes under load and check that no acknowledged write is lost'
+	@echo '  make drill-faults  cause clock jumps, failed syncs, flipped bits and full disks in a cluster'
 	@echo '  make drill-outages measure how long writes stop after a partition and on a full disk'
 	@echo '  make prove         run simulations and drills, and write docs/durability-report.md; can be resumed'
 	@echo '  make fuzz          fuzz the parsers for untrusted input (needs cargo-fuzz and nightly Rust)'
@@ -258,23 +259,30 @@ prove: venv release
 	cargo build --locked -p sim
 	cd s3-tests && ../$(VENV) -m drills.prove --bin $(RELEASE) --sim $(SIM) --results $(TARGET)/prove $(PROVE_ARGS)
 
-drill-partition: venv release
+# The drills check their histories with the simulation's checker.
+drill-programs: venv release
+	cargo build --release --locked -p sim
+
+drill-faults: drill-programs
+	cd s3-tests && ../$(VENV) -m drills.faults --bin $(RELEASE) $(DRILL_ARGS)
+
+drill-partition: drill-programs
 	cd s3-tests && ../$(VENV) -m drills.partition --bin $(RELEASE) $(DRILL_ARGS)
 
-drill-kill: venv release
+drill-kill: drill-programs
 	cd s3-tests && ../$(VENV) -m drills.kill_server --bin $(RELEASE) $(DRILL_ARGS)
 
-drill-power-cut: venv release
+drill-power-cut: drill-programs
 	cd s3-tests && ../$(VENV) -m drills.power_cut --bin $(RELEASE) $(DRILL_ARGS)
 
-drill-failover: venv release
+drill-failover: drill-programs
 	cd s3-tests && ../$(VENV) -m drills.failover --bin $(RELEASE) $(DRILL_ARGS)
 
-drill-leader: venv release
+drill-leader: drill-programs
 	cd s3-tests && ../$(VENV) -m drills.leader --bin $(RELEASE) $(DRILL_ARGS)
 
-drill-outages: venv release
+drill-outages: drill-programs
 	cd s3-tests && ../$(VENV) -m drills.outages --bin $(RELEASE) $(DRILL_ARGS)
 
-drill-catchup: venv release
+drill-catchup: drill-programs
 	cd s3-tests && ../$(VENV) -m drills.catchup --bin $(RELEASE) $(DRILL_ARGS)

@@ -1,4 +1,4 @@
-"""Drills that kill processes under load and then check that no acknowledged write is lost.
+"""Drills that cause faults under load and then check that no acknowledged write is lost.
 
 Each drill is a module to run by hand (`python -m drills.kill_server --help`, in `s3-tests/`). The
 suite also calls its `run` function.

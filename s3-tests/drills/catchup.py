@@ -4,12 +4,10 @@ so it has to catch up from a snapshot.
 Afterwards, its state is byte-identical to the others' at the same log index.
 """
 
-import argparse
-import pathlib
-import tempfile
 import threading
 
 from . import ROOT
+from .record import new_parser, recording
 from cluster import Cluster
 from harness.clients import boto
 from processes import wait_until
@@ -102,14 +100,13 @@ def equal_digest(cluster):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--bin", type=pathlib.Path)
+    parser = new_parser("catchup", __doc__)
     parser.add_argument("--keys", type=int, default=10_000)
     parser.add_argument(
         "--folder", help="data directory, kept after the drill; default: a temporary one"
     )
     options = parser.parse_args()
-    with tempfile.TemporaryDirectory(prefix="trioxide-drill-") as temporary:
+    with recording(options) as (temporary, _):
         run(options.folder or temporary, options.keys, options.bin)
 
 

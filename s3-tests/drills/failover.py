@@ -1,24 +1,31 @@
 """Drill: a cluster under continuous PUT and GET loses one process after another: the OM leader, the
 SCM leader, a datanode with its disk, and a gateway. Each comes back before the next one is killed.
 
-No acknowledged write is lost or changed, writes resume within the limit, and the wiped datanode
-gets its replicas back.
+No acknowledged write is lost or changed, the operations on registers are linearizable, writes
+resume within the limit, and the wiped datanode gets its replicas back.
 """
 
-import argparse
-import pathlib
-import tempfile
 import time
 
-from . import ROOT
+from .record import new_parser, recording
 from cluster import Cluster
 from harness.clients import boto
 from harness.workload import Workload
 from processes import wait_until
 
 
-def run(folder, executable=None, resume_limit=5.0, settle=3.0, clients=8, say=print, config=""):
-    cluster = Cluster(folder, executable or ROOT / "target/release/trioxide")
+def run(
+    folder,
+    executable,
+    record,
+    resume_limit=5.0,
+    settle=3.0,
+    clients=8,
+    say=print,
+    config="",
+    rounds=1,
+):
+    cluster = Cluster(folder, executable)
     cluster.create(free_ports=True, extra=config)
     try:
         cluster.start().wait_ready(timeout=180).wait_writable()
@@ -34,28 +41,31 @@ def run(folder, executable=None, resume_limit=5.0, settle=3.0, clients=8, say=pr
             ("a gateway", lambda: "gw1", False),
         ]
         gaps = {}
-        for what, choose, wipe in victims:
-            name = choose()
-            at = time.monotonic()
-            cluster.wipe(name) if wipe else cluster.kill(name)
-            # Writes must succeed again, and keep succeeding for a while, before the process comes
-            # back.
-            wait_until(
-                lambda: (
-                    load.writes_since(at) >= 20
-                    and time.monotonic() > at + settle
-                    or load.violations
-                ),
-                120,
-                f"writes without {what}",
-            )
-            gaps[what] = load.longest_gap(at)
-            cluster.start(name).wait_ready(name, timeout=120)
-            load.raise_violations()
-            time.sleep(settle)
-            say(
-                f"killed {what} ({name}): longest time without a write {gaps[what]:.2f} s, {load.writes_since(at)} writes since"
-            )
+        with record.registers(cluster.s3_urls(), cluster.keys, "failover"):
+            for what, choose, wipe in victims * rounds:
+                name = choose()
+                at = time.monotonic()
+                cluster.wipe(name) if wipe else cluster.kill(name)
+                # Writes must succeed again for a while before the process comes back.
+                wait_until(
+                    lambda: (
+                        load.writes_since(at) >= 20
+                        and time.monotonic() > at + settle
+                        or load.violations
+                    ),
+                    120,
+                    f"writes without {what}",
+                )
+                gap = load.longest_gap(at)
+                gaps[what] = max(gaps.get(what, 0), gap)
+                record.add_outage(f"loss of {what}", gap)
+                cluster.start(name).wait_ready(name, timeout=120)
+                load.raise_violations()
+                time.sleep(settle)
+                say(
+                    f"killed {what} ({name}): longest time without a write {gap:.2f} s, "
+                    f"{load.writes_since(at)} writes since"
+                )
         load.stop()
         say(
             f"{load.total()} writes acknowledged, {len(load.errors)} requests failed despite the SDK's retries"
@@ -70,6 +80,7 @@ def run(folder, executable=None, resume_limit=5.0, settle=3.0, clients=8, say=pr
             f"{load.verify(cluster.s3_urls()[1])} keys are intact with dn1 gone, read from the refilled dn2 and the others"
         )
         cluster.start("dn1").wait_ready("dn1")
+        record.writes += load.total()
         late = {what: gap for what, gap in gaps.items() if gap > resume_limit}
         assert not late, f"writes did not resume within {resume_limit} s: {late}"
         return gaps
@@ -94,8 +105,8 @@ def wait_replicas(cluster, timeout=300):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--bin", type=pathlib.Path)
+    parser = new_parser("failover", __doc__)
+    parser.add_argument("--rounds", type=int, default=1)
     parser.add_argument(
         "--resume", type=float, default=5.0, help="seconds within which writes must resume"
     )
@@ -103,8 +114,8 @@ def main():
         "--folder", help="data directory, kept after the drill; default: a temporary one"
     )
     options = parser.parse_args()
-    with tempfile.TemporaryDirectory(prefix="trioxide-drill-") as temporary:
-        run(options.folder or temporary, options.bin, options.resume)
+    with recording(options) as (temporary, record):
+        run(options.folder or temporary, options.bin, record, options.resume, rounds=options.rounds)
 
 
 if __name__ == "__main__":

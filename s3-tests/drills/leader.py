@@ -1,18 +1,15 @@
 """Drill: kill, stop or freeze the OM leader repeatedly while clients read back each object they
 PUT.
 
-No read is stale, no acknowledged write is lost, and writes resume within the limits. The drill
-prints how long writes were interrupted.
+No read is stale, no acknowledged write is lost, the operations on registers are linearizable, and
+writes resume within the limits. The drill prints how long writes were interrupted.
 """
 
-import argparse
-import pathlib
 import signal
 import statistics
-import tempfile
 import time
 
-from . import ROOT
+from .record import new_parser, recording
 from cluster import Cluster
 from harness.clients import boto
 from harness.workload import Workload
@@ -62,7 +59,7 @@ def freeze(cluster, name, away):
 FAULTS = {"kill": kill, "restart": restart, "stop": stop, "freeze": freeze}
 
 
-def run(cluster, faults, rounds, away=6.0, clients=4, say=print):
+def run(cluster, record, faults, rounds, away=6.0, clients=4, say=print):
     """Returns the longest pause in writes for each round of each fault, in seconds."""
     boto(cluster.s3_urls()[0], cluster.keys, retries=8).create_bucket(Bucket=BUCKET)
     # Disable retries, because the SDK's backoff would hide how quickly the cluster recovers.
@@ -76,9 +73,8 @@ def run(cluster, faults, rounds, away=6.0, clients=4, say=print):
         retries=0,
         read_back=True,
     )
-    load.start()
     pauses = {fault: [] for fault in faults}
-    try:
+    with load, record.registers(cluster.s3_urls(), cluster.keys, "leader"):
         wait_until(
             lambda: load.total() >= 50 or load.violations, 60, "50 writes in the healthy cluster"
         )
@@ -93,14 +89,14 @@ def run(cluster, faults, rounds, away=6.0, clients=4, say=print):
                     f"writes after {fault}",
                 )
                 pauses[fault].append(load.longest_gap(at))
+                record.add_outage(f"{fault} of the OM leader", pauses[fault][-1])
                 cluster.wait_ready(leader, timeout=60)
                 load.raise_violations()
                 say(f"{number + 1}: {fault} {leader}: no write for {pauses[fault][-1]:.2f} s")
-    finally:
-        load.stop()
     say(
         f"{load.total()} objects written and read back, {len(load.errors)} requests failed; {load.verify()} keys are intact"
     )
+    record.writes += load.total()
     return pauses
 
 
@@ -118,27 +114,22 @@ def late(pauses, slack=1.0):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--bin", type=pathlib.Path, default=ROOT / "target/release/trioxide")
+    parser = new_parser("leader", __doc__)
     parser.add_argument("--rounds", type=int, default=20)
     parser.add_argument("--faults", nargs="+", choices=FAULTS, default=list(FAULTS))
     parser.add_argument(
         "--away", type=float, default=6.0, help="seconds until the process comes back"
     )
     options = parser.parse_args()
-    with tempfile.TemporaryDirectory(prefix="trioxide-drill-") as folder:
+    with recording(options) as (folder, record):
         cluster = Cluster(folder, options.bin)
         cluster.create(free_ports=True)
         try:
             cluster.start().wait_ready(timeout=180).wait_writable()
-            pauses = run(cluster, options.faults, options.rounds, options.away)
+            pauses = run(cluster, record, options.faults, options.rounds, options.away)
         finally:
             for name in cluster.names():
                 cluster.process(name).kill()
-    for fault, seconds in pauses.items():
-        print(
-            f"{fault:8} median {statistics.median(seconds):.2f} s, longest {max(seconds):.2f} s, {len(seconds)} times"
-        )
     assert not late(pauses), f"writes paused for longer than allowed after: {late(pauses)}"
 
 

@@ -4,17 +4,14 @@ The limits apply to a release build on an idle machine. `drills.leader` measures
 OM.
 """
 
-import argparse
 import contextlib
 import itertools
-import pathlib
 import statistics
-import tempfile
 import time
 
 from botocore.exceptions import ClientError
 
-from . import ROOT
+from .record import new_parser, recording
 from cluster import Cluster
 from harness import virtual_disk
 from harness.clients import boto
@@ -26,14 +23,18 @@ from processes import wait_until
 BUCKET = "outage-drill"
 MIB = 1 << 20
 # Limits for the median of each outage, in seconds.
-LIMITS = {"partition": 2.0, "start on a full disk": 2.0, "writes after deletes": 5.0}
+LIMITS = {
+    "partition of a datanode": 2.0,
+    "start of a single server on a full disk": 2.0,
+    "full disk of a single server (from the deletes)": 5.0,
+}
 # Limit for every single outage, in seconds.
 LONGEST = 5.0
 # Duration of a partition. It exceeds the limits, so writes must resume before the partition ends.
 PARTITION_SECONDS = 6.0
 
 
-def partitions(folder, binary, rounds):
+def partitions(folder, binary, record, rounds):
     """Cuts the leader of a pipeline off from the other datanodes. Gateways can still reach it."""
     cluster = Cluster(folder / "cluster", binary).create(om=1, scm=1, gateway=1, free_ports=True)
     faults = {name: Faults(folder / f"{name}.faults") for name in cluster.names("datanode")}
@@ -48,20 +49,21 @@ def partitions(folder, binary, rounds):
         boto(cluster.s3_urls()[0], cluster.keys, retries=8).create_bucket(Bucket=BUCKET)
         sizes = [100, 5000, 300_000]
         load = Workload(cluster.s3_urls(), cluster.keys, BUCKET, 2, sizes, multipart=0, retries=0)
-        load.start()
-        for _ in range(rounds):
-            healed = time.monotonic()
-            wait_until(lambda: load.writes_since(healed + 4) >= 20, 60, "writes without faults")
-            victim = wait_until(lambda: pipeline_leader(cluster), 30, "a pipeline has a leader")
-            at = time.monotonic()
-            for name, fault in faults.items():
-                fault.drop_to(ports(faults.keys() - {victim} if name == victim else [victim]))
-            time.sleep(PARTITION_SECONDS)
-            for fault in faults.values():
-                fault.drop_to([])
-            wait_until(lambda: load.writes_since(at + PARTITION_SECONDS), 60, "writes resume")
-            yield "partition", load.longest_gap(at)
-        print(f"{load.stop().verify()} keys are intact, {len(load.errors)} requests failed")
+        with load, record.registers(cluster.s3_urls(), cluster.keys, "datanode-partition"):
+            for _ in range(rounds):
+                healed = time.monotonic()
+                wait_until(lambda: load.writes_since(healed + 4) >= 20, 60, "writes without faults")
+                victim = wait_until(lambda: pipeline_leader(cluster), 30, "a pipeline has a leader")
+                at = time.monotonic()
+                for name, fault in faults.items():
+                    fault.drop_to(ports(faults.keys() - {victim} if name == victim else [victim]))
+                time.sleep(PARTITION_SECONDS)
+                for fault in faults.values():
+                    fault.drop_to([])
+                wait_until(lambda: load.writes_since(at + PARTITION_SECONDS), 60, "writes resume")
+                record.add_outage("partition of a datanode", load.longest_gap(at))
+        print(f"{load.verify()} keys are intact, {len(load.errors)} requests failed")
+        record.writes += load.total()
     finally:
         cluster.kill(*cluster.names())
 
@@ -83,7 +85,7 @@ def is_stored(s3, key):
         return False
 
 
-def full_disks(folder, binary, rounds):
+def full_disks(folder, binary, record, rounds):
     """Fills the disk of a single server, kills and starts the server, and deletes the objects."""
     if not virtual_disk.is_available():
         print("full disks: SKIPPED, because this machine cannot mount a virtual disk")
@@ -102,33 +104,30 @@ def full_disks(folder, binary, rounds):
             at = time.monotonic()
             server.start().wait_ready()
             assert s3.get_object(Bucket=BUCKET, Key=keys[-1])["Body"].read() == bytes(MIB)
-            yield "start on a full disk", time.monotonic() - at
+            record.add_outage("start of a single server on a full disk", time.monotonic() - at)
             s3.delete_objects(Bucket=BUCKET, Delete={"Objects": [{"Key": key} for key in keys]})
             at = time.monotonic()
             wait_until(lambda: is_stored(s3, "again"), 120, "the server accepts writes again")
-            yield "writes after deletes", time.monotonic() - at
+            record.add_outage(
+                "full disk of a single server (from the deletes)", time.monotonic() - at
+            )
 
 
 def main():
     drills = {"partition": partitions, "full-disk": full_disks}
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--bin", type=pathlib.Path, default=ROOT / "target/release/trioxide")
+    parser = new_parser("outages", __doc__)
     parser.add_argument("--rounds", type=int, default=20)
     parser.add_argument("--faults", nargs="+", choices=drills, default=list(drills))
     options = parser.parse_args()
-    outages = {}
-    for fault in options.faults:
-        with tempfile.TemporaryDirectory(prefix="trioxide-drill-") as folder:
-            measured = drills[fault](pathlib.Path(folder), options.bin.absolute(), options.rounds)
-            for name, seconds in measured:
-                print(f"{name}: {seconds:.2f} s", flush=True)
-                outages.setdefault(name, []).append(seconds)
-    late = []
-    for name, seconds in outages.items():
-        median, longest = statistics.median(seconds), max(seconds)
-        print(f"{name:22} median {median:.2f} s, longest {longest:.2f} s, {len(seconds)} times")
-        if median > LIMITS[name] or longest > LONGEST:
-            late.append(name)
+    with recording(options) as (folder, record):
+        for fault in options.faults:
+            (folder / fault).mkdir()
+            drills[fault](folder / fault, options.bin, record, options.rounds)
+    late = [
+        name
+        for name, seconds in record.outages.items()
+        if statistics.median(seconds) > LIMITS[name] or max(seconds) > LONGEST
+    ]
     assert not late, f"these outages were longer than allowed: {late}"
 
 

@@ -1,23 +1,22 @@
 """Drill: cut one of three machines off the network while clients read back each object they PUT.
 
 Each machine is a network namespace with an OM, an SCM and a datanode. The drill always cuts off the
-machine of the OM leader. No read is stale, no acknowledged write is lost, and the other two machines
-accept writes within the limit. The drill needs root, and has its own network.
+machine of the OM leader. No read is stale, no acknowledged write is lost, the operations on
+registers are linearizable, and the other two machines accept writes within the limit. The drill
+needs root, and has its own network.
 """
 
-import argparse
 import ctypes
 import os
-import pathlib
 import subprocess
-import tempfile
 import time
 
-from . import ROOT
 from .failover import wait_replicas
 from .power_cut import SIZES
+from .record import new_parser, recording
 from cluster import Cluster
 from harness.clients import boto
+from harness.tools import is_missing
 from harness.workload import Workload
 from processes import wait_until
 
@@ -27,6 +26,16 @@ GATEWAYS = "10.9.0.254"
 
 def ip(command, prefix=()):
     subprocess.run([*prefix, "ip", *command.split()], check=True)
+
+
+def is_available():
+    """Whether this machine lets us create network namespaces and a switch between them."""
+    probe = "ip link add switch type bridge && ip link add port type veth peer name eth0"
+    if any(map(is_missing, ["ip", "unshare", "nsenter"])):
+        return False
+    return (
+        subprocess.run(["unshare", "--net", "sh", "-c", probe], capture_output=True).returncode == 0
+    )
 
 
 def create_network():
@@ -84,7 +93,7 @@ def distribute(cluster):
     return placed
 
 
-def run(cluster, placed, rounds, away, resume_limit):
+def run(cluster, record, placed, rounds, away, resume_limit):
     boto(cluster.s3_urls()[0], cluster.keys, retries=8).create_bucket(Bucket="drill")
     load = Workload(
         cluster.s3_urls(),
@@ -94,44 +103,42 @@ def run(cluster, placed, rounds, away, resume_limit):
         sizes=SIZES,
         multipart=0,
         read_back=True,
-    ).start()
+    )
 
     def wait_for_writes():
         began = time.monotonic()
         wait_until(lambda: load.writes_since(began) >= 20 or load.violations, 120, "20 more writes")
         load.raise_violations()
 
-    gaps = {}
-    for _ in range(rounds):
-        for fault in ("all machines", "the other members", "one other member"):
-            wait_for_writes()
-            machine = placed[cluster.wait_leader("om")]
-            others = sorted({other.address for other in placed.values()} - {machine.address})
-            cut = {
-                "all machines": [*others, GATEWAYS],
-                "the other members": others,
-                "one other member": others[:1],
-            }[fault]
-            at = time.monotonic()
-            machine.blackhole("add", cut)
-            time.sleep(away)
-            wait_for_writes()
-            gaps[fault] = max(gaps.get(fault, 0), load.longest_gap(at))
-            machine.blackhole("delete", cut)
-            time.sleep(away)
-    load.stop()
+    with load, record.registers(cluster.s3_urls(), cluster.keys, "partition"):
+        for _ in range(rounds):
+            for fault in ("all machines", "the other members", "one other member"):
+                wait_for_writes()
+                machine = placed[cluster.wait_leader("om")]
+                others = sorted({other.address for other in placed.values()} - {machine.address})
+                cut = {
+                    "all machines": [*others, GATEWAYS],
+                    "the other members": others,
+                    "one other member": others[:1],
+                }[fault]
+                at = time.monotonic()
+                machine.blackhole("add", cut)
+                time.sleep(away)
+                wait_for_writes()
+                record.add_outage(f"OM leader cut off from {fault}", load.longest_gap(at))
+                machine.blackhole("delete", cut)
+                time.sleep(away)
     wait_replicas(cluster)
-    for fault, gap in gaps.items():
-        print(f"leader cut off from {fault}: longest time without a write {gap:.2f} s")
     print(
         f"{3 * rounds} partitions: {load.total()} writes acknowledged, {load.verify()} keys intact"
     )
-    assert max(gaps.values()) <= resume_limit, f"writes did not resume within {resume_limit} s"
+    record.writes += load.total()
+    longest = max(map(max, record.outages.values()))
+    assert longest <= resume_limit, f"writes did not resume within {resume_limit} s"
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--bin", type=pathlib.Path, default=ROOT / "target/release/trioxide")
+    parser = new_parser("partition", __doc__)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--away", type=float, default=8.0, help="minimum seconds of each partition")
     parser.add_argument(
@@ -139,12 +146,12 @@ def main():
     )
     options = parser.parse_args()
     create_network()
-    with tempfile.TemporaryDirectory(prefix="trioxide-drill-") as folder:
+    with recording(options) as (folder, record):
         cluster = Cluster(folder, options.bin).create(free_ports=True)
         placed = distribute(cluster)
         try:
             cluster.start().wait_ready(*cluster.names("gateway"), timeout=180).wait_writable()
-            run(cluster, placed, options.rounds, options.away, options.resume)
+            run(cluster, record, placed, options.rounds, options.away, options.resume)
         finally:
             cluster.kill(*cluster.names())
 

@@ -4,17 +4,14 @@ The data of all nodes is on a virtual disk, which loses everything that was not 
 disk cannot be mounted, all processes are killed at the same moment, which keeps unsynced data.
 
 After every restart, the cluster accepts writes within the limit, and every acknowledged write is
-intact, in GET responses and in listings.
+intact, in GET responses and in listings. The operations on registers are linearizable.
 """
 
-import argparse
-import pathlib
 import random
 import signal
-import tempfile
 import time
 
-from . import ROOT
+from .record import new_parser, recording
 from cluster import Cluster
 from harness.clients import boto
 from harness.virtual_disk import VirtualDisk, is_available
@@ -34,51 +31,57 @@ def cut(cluster, disk):
         disk.restore()
 
 
-def run(cluster, cuts, resume_limit=20.0, clients=6, say=print, disk=None):
+def run(cluster, record, cuts, resume_limit=20.0, clients=6, say=print, disk=None):
     """Returns how many seconds the cluster took to accept writes after each restart."""
     loads, pauses = [], []
-    for number in range(cuts):
-        bucket = f"power-cut-{number}"
-        boto(cluster.s3_urls()[0], cluster.keys, retries=8).create_bucket(Bucket=bucket)
-        # Disable retries, so that the workload notices each request that the power cut interrupts.
-        load = Workload(
-            cluster.s3_urls(),
-            cluster.keys,
-            bucket,
-            clients=clients,
-            sizes=SIZES,
-            multipart=0.02,
-            retries=0,
-        ).start()
-        loads.append(load)
-        deadline = time.monotonic() + random.uniform(0.3, 2.0)
-        while time.monotonic() < deadline or load.total() < 5 * clients:
-            load.raise_violations()
-            assert time.monotonic() < deadline + 60, (
-                f"only {load.total()} writes in a minute; last errors: {load.errors[-3:]}"
+    fault = f"power cut of all processes on {disk.kind}" if disk else "kill of all processes"
+    with record.registers(cluster.s3_urls(), cluster.keys, "power-cut"):
+        for number in range(cuts):
+            bucket = f"power-cut-{number}"
+            boto(cluster.s3_urls()[0], cluster.keys, retries=8).create_bucket(Bucket=bucket)
+            # Disable retries, so that the workload notices each interrupted request.
+            load = Workload(
+                cluster.s3_urls(),
+                cluster.keys,
+                bucket,
+                clients=clients,
+                sizes=SIZES,
+                multipart=0.02,
+                retries=0,
+            ).start()
+            loads.append(load)
+            deadline = time.monotonic() + random.uniform(0.3, 2.0)
+            while time.monotonic() < deadline or load.total() < 5 * clients:
+                load.raise_violations()
+                assert time.monotonic() < deadline + 60, (
+                    f"only {load.total()} writes in a minute; last errors: {load.errors[-3:]}"
+                )
+                time.sleep(0.01)
+            cut(cluster, disk)
+            load.stop()
+            began = time.monotonic()
+            cluster.start().wait_ready(timeout=120).wait_writable()
+            pauses.append(time.monotonic() - began)
+            record.add_outage(fault, pauses[-1])
+            checked = load.verify()
+            say(
+                f"cut {number + 1}: {load.total()} writes acknowledged, "
+                f"writable after {pauses[-1]:.2f} s, {checked} keys are intact"
             )
-            time.sleep(0.01)
-        cut(cluster, disk)
-        load.stop()
-        began = time.monotonic()
-        cluster.start().wait_ready(timeout=120).wait_writable()
-        pauses.append(time.monotonic() - began)
-        checked = load.verify()
-        say(
-            f"cut {number + 1}: {load.total()} writes acknowledged, writable after {pauses[-1]:.2f} s, {checked} keys are intact"
-        )
-        assert pauses[-1] < resume_limit, f"the cluster accepted no writes for {pauses[-1]:.1f} s"
+            assert pauses[-1] < resume_limit, (
+                f"the cluster accepted no writes for {pauses[-1]:.1f} s"
+            )
     # Check the objects of all rounds again, because a later power cut could have damaged them.
     total = sum(load.verify(cluster.s3_urls()[-1]) for load in loads)
     say(
         f"{cuts} cuts: {sum(load.total() for load in loads)} writes acknowledged, {total} keys intact, slowest start {max(pauses):.2f} s"
     )
+    record.writes += sum(load.total() for load in loads)
     return pauses
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--bin", type=pathlib.Path, default=ROOT / "target/release/trioxide")
+    parser = new_parser("power_cut", __doc__)
     parser.add_argument("--cuts", type=int, default=20)
     parser.add_argument(
         "--file-system",
@@ -86,7 +89,7 @@ def main():
         help="fail if it cannot be mounted; default: ext4 if possible",
     )
     options = parser.parse_args()
-    with tempfile.TemporaryDirectory(prefix="trioxide-drill-") as folder:
+    with recording(options) as (folder, record):
         cluster = Cluster(folder, options.bin)
         cluster.create(free_ports=True)
         disk = None
@@ -100,7 +103,7 @@ def main():
             )
         try:
             cluster.start().wait_ready(timeout=180).wait_writable()
-            run(cluster, options.cuts, disk=disk)
+            run(cluster, record, options.cuts, disk=disk)
         finally:
             for name in cluster.names():
                 cluster.process(name).kill()

@@ -11,8 +11,9 @@ import shutil
 
 import pytest
 
+from drills.record import Record
 from harness.clients import boto
-from harness.server import ALICE, BOB, ROOT_KEYS, Server
+from harness.server import ALICE, BOB, ROOT_KEYS, Server, binary
 from harness.sigv4 import Signer
 from harness.webhook import Receiver
 from harness.wire import exchange
@@ -47,6 +48,12 @@ def new_server(tmp_path):
     for server in made:
         server.kill()
         shutil.rmtree(server.data, ignore_errors=True)
+
+
+@pytest.fixture
+def record(tmp_path):
+    """The record of a drill, which also checks its histories."""
+    return Record(tmp_path / "record", binary())
 
 
 @pytest.fixture(scope="module")

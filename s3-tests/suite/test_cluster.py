@@ -655,39 +655,38 @@ def test_a_process_with_a_wrong_token_cannot_join(cluster, tmp_path):
         process.kill()
 
 
-def test_no_read_is_stale_while_om_leaders_die_and_stop(cluster):
+def test_no_read_is_stale_while_om_leaders_die_and_stop(cluster, record):
     rounds = int(os.environ.get("SUITE_KILLS", "1"))
-    pauses = leader_drill.run(cluster, ["restart", "kill", "stop"], rounds, away=1.0)
+    pauses = leader_drill.run(cluster, record, ["restart", "kill", "stop"], rounds, away=1.0)
     # On an idle machine, `make drill-leader` checks stricter limits.
     assert max(max(seconds) for seconds in pauses.values()) < 20, pauses
     # A median needs enough rounds to be meaningful.
     assert rounds < 10 or not leader_drill.late(pauses, slack=4), pauses
 
 
-def test_nothing_acknowledged_is_lost_when_all_processes_are_killed_at_once(cluster):
-    power_cut.run(cluster, int(os.environ.get("SUITE_KILLS", "2")), resume_limit=60.0)
+def test_nothing_acknowledged_is_lost_when_all_processes_are_killed_at_once(cluster, record):
+    power_cut.run(cluster, record, int(os.environ.get("SUITE_KILLS", "2")), resume_limit=60.0)
 
 
-@pytest.mark.long
 @pytest.mark.timeout(3600)
-def test_a_power_cut_of_the_whole_cluster_loses_no_acknowledged_write(tmp_path):
-    if not virtual_disk.is_available():
-        pytest.skip("cannot mount a virtual disk on this machine")
+@pytest.mark.parametrize("kind", ["ext4", "xfs"])
+def test_a_power_cut_of_the_whole_cluster_loses_no_acknowledged_write(tmp_path, record, kind):
+    if not virtual_disk.is_available(kind):
+        pytest.skip(f"cannot mount a virtual disk with {kind} on this machine")
+    cuts = int(os.environ.get("SUITE_KILLS", "1"))
     cluster = Cluster(tmp_path, binary()).create(free_ports=True, extra=SOON)
-    with virtual_disk.VirtualDisk(tmp_path / "disk", tmp_path / "data") as disk:
+    with virtual_disk.VirtualDisk(tmp_path / "disk", tmp_path / "data", kind=kind) as disk:
         try:
             cluster.start().wait_ready(timeout=180).wait_writable()
-            power_cut.run(
-                cluster, int(os.environ.get("SUITE_KILLS", "3")), resume_limit=60.0, disk=disk
-            )
+            power_cut.run(cluster, record, cuts, resume_limit=60.0, clients=3, disk=disk)
         finally:
             cluster.kill(*cluster.names())
 
 
-def test_the_cluster_survives_the_loss_of_any_process(tmp_path):
+def test_the_cluster_survives_the_loss_of_any_process(tmp_path, record):
     # `make drill-failover` checks the real limit of five seconds, with a release build on an idle
     # machine.
-    failover.run(tmp_path, binary(), resume_limit=30.0, config=SOON, clients=6)
+    failover.run(tmp_path, binary(), record, resume_limit=30.0, config=SOON, clients=6)
 
 
 @pytest.mark.long

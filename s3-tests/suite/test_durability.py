@@ -16,17 +16,17 @@ KILLS = int(os.environ.get("SUITE_KILLS", "4"))
 
 
 @pytest.mark.timeout(900)
-def test_kill_9_loses_no_acknowledged_write(tmp_path):
+def test_kill_9_loses_no_acknowledged_write(tmp_path, record):
     # On an idle machine, the limit is ten seconds. This machine may run other tests at the same
     # time.
-    kill_server.run(tmp_path, KILLS, boot_limit=30.0)
+    kill_server.run(tmp_path, record, KILLS, boot_limit=30.0)
 
 
 @pytest.mark.timeout(900)
-def test_a_power_cut_loses_no_acknowledged_write(tmp_path):
+def test_a_power_cut_loses_no_acknowledged_write(tmp_path, record):
     if not virtual_disk.is_available():
         pytest.skip("cannot mount a virtual disk on this machine")
-    kill_server.run(tmp_path, KILLS, boot_limit=30.0, disk_image=tmp_path / "disk")
+    kill_server.run(tmp_path, record, KILLS, boot_limit=30.0, disk_image=tmp_path / "disk")
 
 
 def test_a_clean_restart_keeps_everything(new_server):
