@@ -1,234 +1,217 @@
 """Runs simulations, planted bugs and drills, and writes the durability report.
 
 Each result is saved as soon as it is known, so you can interrupt this program and start it again.
-Results belong to the program that produced them: another build starts from the beginning. The
-report lists what has run, and names what has not.
+A failure is never tried again. Results belong to the program that produced them: another build
+starts from the beginning. The report lists what has run, and names what has not.
 """
 
 import argparse
-import collections
 import concurrent.futures
-import datetime
-import hashlib
 import json
+import math
 import pathlib
-import re
+import shutil
 import signal
-import subprocess
 import sys
+import threading
 import time
 
-from . import ROOT
+from . import ROOT, report
+from .record import MEASUREMENTS
+from .report import SCENARIOS
+from .results import Results, execute, verdict
 
-DRILLS = [
-    "kill_server",
-    "power_cut --file-system ext4",
-    "power_cut --file-system xfs",
-    "failover",
-    "leader",
-    "catchup",
-    "partition",
-    "outages",
-]
-SCENARIOS = ["cluster", "raft"]
-PARTS = ["seeds", "repeats", "mutants", "drills"]
+# Each drill with the option that sets its length, and the value for `--drill-scale 1`.
+DRILLS = {
+    "kill_server": ("--kills", 6),
+    "power_cut --file-system ext4": ("--cuts", 5),
+    "power_cut --file-system xfs": ("--cuts", 5),
+    "failover": ("--rounds", 1),
+    "leader": ("--rounds", 2),
+    "catchup": ("--keys", 5000),
+    "partition": ("--rounds", 1),
+    "outages": ("--rounds", 2),
+    "faults --faults clock-jump": ("--rounds", 2),
+    "faults --faults sync-error": ("--rounds", 2),
+    "faults --faults bit-flip": ("--rounds", 3),
+    "faults --faults full-disk": ("--rounds", 2),
+}
+PARTS = ["seeds", "repeats", "mutants", "drills", "porcupine"]
 # Seconds after which a simulation counts as stuck. One takes less than a minute.
 SEED_TIMEOUT = 1800
+# Number of seeds of each scenario whose histories are kept even if they pass.
+KEPT_HISTORIES = 100
+PORCUPINE = pathlib.Path(__file__).with_name("porcupine")
 
 
-class Results:
-    """Saved results of one program, with one file for each command."""
+def run_once(results, name, command, deadline):
+    """Runs a command, unless its result is known or the time is over."""
+    if not results.get(name) and time.monotonic() < deadline:
+        results.add(name, execute(command))
+        print(f"{name}: {verdict(results.get(name))}", flush=True)
 
-    def __init__(self, folder, program):
-        self.program = program.absolute()
-        self.build = hashlib.sha256(program.read_bytes()).hexdigest()[:12]
-        self.folder = folder.absolute() / f"{program.name}-{self.build}"
-        self.folder.mkdir(parents=True, exist_ok=True)
 
-    def path(self, name):
-        return self.folder / (re.sub(r"\W+", "-", name) + ".json")
+def run_drill(drill, scale, sim, server, deadline):
+    option, size = DRILLS[drill]
+    arguments = f"{drill} {option} {size * scale}"
+    name = f"drill {arguments}"
+    if server.get(name) or time.monotonic() >= deadline:
+        return
+    folder = server.path(name)
+    shutil.rmtree(folder, ignore_errors=True)
+    command = [sys.executable, "-u", "-m", *f"drills.{arguments}".split()]
+    command += ["--bin", server.program, "--sim", sim.program, "--output", folder]
+    result = execute(command, cleans_up=True)
+    saved = folder / MEASUREMENTS
+    result["measurements"] = json.loads(saved.read_text()) if saved.exists() else {}
+    server.add(name, result)
+    print(f"{name}: {verdict(result)}", flush=True)
 
-    def get(self, name):
-        return json.loads(self.path(name).read_text()) if self.path(name).exists() else None
 
-    def run(self, name, command, timeout=None):
-        """Runs the command unless its result is known. A failure is never tried again."""
-        if self.get(name):
-            return
-        began = time.monotonic()
-        try:
-            done = subprocess.run(
-                command,
-                cwd=ROOT / "s3-tests",
-                text=True,
-                timeout=timeout,
-                stdout=subprocess.PIPE,
-                stderr=subprocess.STDOUT,
-            )
-        except subprocess.TimeoutExpired:
-            done = subprocess.CompletedProcess(command, 1, f"no result after {timeout} s")
-        if -done.returncode in (signal.SIGINT, signal.SIGTERM):
-            raise KeyboardInterrupt
-        result = {
-            "passed": done.returncode == 0,
-            "seconds": time.monotonic() - began,
-            "lines": done.stdout.splitlines() or [f"exit code {done.returncode}"],
-        }
-        unfinished = self.path(name).with_suffix(".new")
-        unfinished.write_text(json.dumps(result))
-        unfinished.replace(self.path(name))
+def run_seed(sim, scenario, seed):
+    name = f"{scenario} {seed}"
+    history = sim.path(name).with_suffix(".edn")
+    command = [sim.program, "one", "--scenario", scenario, "--seed", str(seed)]
+    result = execute([*command, "--history", history], SEED_TIMEOUT)
+    if result["passed"]:
+        result["lines"] = result["lines"][-1:]
+        if seed > KEPT_HISTORIES:
+            history.unlink(missing_ok=True)
+    sim.add(name, result)
+    if not result["passed"] or seed % 100 == 0:
         print(f"{name}: {verdict(result)}", flush=True)
 
-    def seeds(self, scenario):
-        numbers = (int(path.stem.split("-")[1]) for path in self.folder.glob(f"{scenario}-*.json"))
-        return {seed: self.get(f"{scenario} {seed}") for seed in sorted(numbers)}
 
-    def has_failures(self):
-        return not all(self.get(path.stem)["passed"] for path in self.folder.glob("*.json"))
+def run_seeds(sim, counts, jobs, deadline):
+    """Runs the seeds without a result. All scenarios advance at the same relative speed."""
+    missing = [
+        (seed / count, scenario, seed)
+        for scenario, count in counts.items()
+        for seed in range(1, count + 1)
+        if not sim.get(f"{scenario} {seed}")
+    ]
+    queue, stopping = iter(sorted(missing)), threading.Event()
+
+    def work():
+        for _, scenario, seed in queue:
+            if stopping.is_set() or time.monotonic() >= deadline:
+                return
+            run_seed(sim, scenario, seed)
+
+    with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
+        try:
+            for worker in concurrent.futures.as_completed(pool.submit(work) for _ in range(jobs)):
+                worker.result()
+        finally:
+            stopping.set()
 
 
-def verdict(result):
-    return "not run" if result is None else "passed" if result["passed"] else "FAILED"
+def run_porcupine(folder, sim, server):
+    """Checks the kept histories. If that is impossible, returns the reason."""
+    if not shutil.which("go"):
+        return "Go is not installed"
+    program = folder.absolute() / "porcupine"
+    build = execute(["go", "build", "-buildvcs=false", "-o", program], cwd=PORCUPINE)
+    if not build["passed"]:
+        print("\n".join(build["lines"]))
+        return "Go could not build the checker"
+    stale = execute([program, PORCUPINE / "stale-read.edn"])
+    assert stale["lines"][0].startswith("VIOLATION"), f"porcupine accepts a stale read: {stale}"
+    for results in (sim, server):
+        for history in sorted(results.folder.rglob("*.edn")):
+            path = history.relative_to(results.folder)
+            name = f"porcupine {path}"
+            if not results.get(name) and has_result(results, path) and history.stat().st_size:
+                results.add(name, execute([program, history]))
+                if not results.get(name)["passed"]:
+                    print(f"{name}: FAILED", flush=True)
+    return None
+
+
+def has_result(results, history):
+    """Returns whether the run that wrote this history has ended. Others are repeated later."""
+    if len(history.parts) == 1:
+        return results.get(history.stem.replace("-", " ")) is not None
+    drills = results.starting_with("drill ")
+    return any(results.path(drill["name"]).name == history.parts[0] for drill in drills)
 
 
 def run(options, sim, server):
-    def simulate(job):
-        scenario, seed = job
-        command = [
-            sim.program,
-            "one",
-            "--scenario",
-            scenario,
-            "--seed",
-            str(seed),
-            "--history",
-            sim.folder / f"{scenario}-{seed}.edn",
-        ]
-        sim.run(f"{scenario} {seed}", command, SEED_TIMEOUT)
-
+    deadline = time.monotonic() + 60 * options.minutes
     jobs = ["--jobs", str(options.jobs)]
     if "repeats" in options.parts:
-        sim.run("repeats", [sim.program, *"run --seeds 1..21 --seconds 10 --twice".split(), *jobs])
+        arguments = "run --seeds 1..21 --seconds 10 --twice".split()
+        run_once(sim, "repeats", [sim.program, *arguments, *jobs], deadline)
     if "mutants" in options.parts:
-        sim.run(
-            "mutants", [sim.program, "mutants", "--seeds", f"1..{options.mutant_seeds + 1}", *jobs]
-        )
-    for drill in options.drills if "drills" in options.parts else []:
-        server.run(
-            drill, [sys.executable, "-m", *f"drills.{drill}".split(), "--bin", server.program]
-        )
+        arguments = ["mutants", "--seeds", f"1..{options.mutant_seeds + 1}"]
+        run_once(sim, "mutants", [sim.program, *arguments, *jobs], deadline)
+    for drill in DRILLS if "drills" in options.parts else []:
+        if not options.drills or any(word in drill for word in options.drills):
+            run_drill(drill, options.drill_scale, sim, server, deadline)
     if "seeds" in options.parts:
-        with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
-            seeds = range(1, options.seeds + 1)
-            list(pool.map(simulate, [(scenario, seed) for seed in seeds for scenario in SCENARIOS]))
+        counts = {scenario: count for part in options.seeds for scenario, count in part.items()}
+        run_seeds(sim, counts, options.jobs, deadline)
 
 
-def table(head, rows):
-    lines = [head, ["---"] * len(head), *rows]
-    return "\n".join("| " + " | ".join(map(str, line)) + " |" for line in lines)
-
-
-def counts(result):
-    """Returns the numbers in the last line of a simulation."""
-    pairs = re.findall(r"(\w+)=(\d+)", result["lines"][-1])
-    return {
-        name: int(count) for name, count in pairs if name not in ("seed", "violations", "trace")
-    }
-
-
-def output(title, result, lines):
-    """Returns a section with the verdict, and with the slice `lines` of the output."""
-    if result is None:
-        return f"{title}: not run"
-    text = "\n".join(line[:200] for line in result["lines"][lines])
-    return f"{title}: {verdict(result)}\n\n```text\n{text}\n```"
-
-
-def simulations(sim):
-    summary, coverage, failures = [], [], []
-    for scenario in SCENARIOS:
-        results = sim.seeds(scenario)
-        totals, seeds = collections.Counter(), collections.Counter()
-        for seed, result in results.items():
-            if result["passed"]:
-                totals.update(counts(result))
-                seeds.update(counts(result).keys())
-            else:
-                title = f"`trioxide-sim one --scenario {scenario} --seed {seed}`"
-                failures.append(output(title, result, slice(1)))
-        failed = sum(not result["passed"] for result in results.values())
-        summary.append(
-            [
-                scenario,
-                len(results),
-                failed,
-                totals.pop("operations", 0),
-                totals.pop("simulated", 0),
-            ]
+def seed_counts(text):
+    """Parses `COUNT` or `SCENARIO=COUNT` into the number of seeds of each scenario."""
+    scenario, _, count = text.rpartition("=")
+    if scenario not in ("", *SCENARIOS) or not count.isdigit():
+        raise argparse.ArgumentTypeError(
+            f"expected COUNT or SCENARIO=COUNT with one of {SCENARIOS}"
         )
-        coverage += [[scenario, f"`{name}`", totals[name], seeds[name]] for name in sorted(totals)]
-    return [
-        "## Simulations",
-        table(
-            ["scenario", "seeds", "failed", "acknowledged operations", "simulated seconds"], summary
-        ),
-        "Operations, seconds and events are counted only in the seeds that passed.",
-        "### Open violations",
-        *(failures or ["None in these seeds."]),
-        "[Simulation](simulation.md#findings) lists the bugs that were found earlier.",
-        "### Faults, effects and checks",
-        "A fault that is missing from this table was not tested.",
-        table(["scenario", "event", "times", "seeds"], coverage),
-        output("### Twenty seeds, each run twice", sim.get("repeats"), slice(3)),
-        output("### Planted bugs", sim.get("mutants"), slice(None)),
-    ]
+    return dict.fromkeys([scenario] if scenario else SCENARIOS, int(count))
 
 
-def report(sim, server):
-    commit = subprocess.check_output(
-        ["git", "describe", "--always", "--dirty"], cwd=ROOT, text=True
+def drill_filter(text):
+    if not any(text in drill for drill in DRILLS):
+        raise argparse.ArgumentTypeError(f"no drill contains this text; they are {list(DRILLS)}")
+    return text
+
+
+def parse_options():
+    parser = argparse.ArgumentParser(description=__doc__)
+    add = parser.add_argument
+    add("--bin", type=pathlib.Path, default=ROOT / "target/release/trioxide")
+    add("--sim", type=pathlib.Path, help="default: trioxide-sim next to --bin")
+    add("--results", type=pathlib.Path, default=ROOT / "target/prove")
+    add("--report", type=pathlib.Path, default=ROOT / "docs/durability-report.md")
+    add(
+        "--seeds",
+        nargs="+",
+        type=seed_counts,
+        default=[seed_counts("25000")],
+        metavar="[SCENARIO=]COUNT",
+        help="for example, `100` or `cluster=3000 raft=7000`; default: 25000 of each scenario",
     )
-    return (
-        "\n\n".join(
-            [
-                "# Durability report",
-                f"`make prove` wrote this page on {datetime.date.today()}, at commit `{commit.strip()}`.\n"
-                "A seed repeats its events only with the same build. [Simulation](simulation.md) explains\n"
-                "the tests and what they leave out.",
-                table(
-                    ["program", "start of its SHA-256"],
-                    [[one.program.name, one.build] for one in (sim, server)],
-                ),
-                *simulations(sim),
-                "## Drills with real processes",
-                "To repeat a drill, run `python -m drills.NAME` in `s3-tests`. These are their last lines.",
-                *(output(f"### `{drill}`", server.get(drill), slice(-9, None)) for drill in DRILLS),
-            ]
-        )
-        + "\n"
+    add("--minutes", type=float, default=math.inf, help="start no seed or part after this time")
+    add("--mutant-seeds", type=int, default=2000, help="seeds for each planted bug")
+    add("--jobs", type=int, default=2, help="simulations at the same time")
+    add("--parts", nargs="*", choices=PARTS, default=PARTS)
+    add(
+        "--drills",
+        nargs="+",
+        type=drill_filter,
+        help="run only the drills that contain one of these",
     )
+    add("--drill-scale", type=int, default=1, help="make each drill this many times as long")
+    return parser.parse_args()
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--bin", type=pathlib.Path, default=ROOT / "target/release/trioxide")
-    parser.add_argument("--sim", type=pathlib.Path, default=ROOT / "target/debug/trioxide-sim")
-    parser.add_argument("--results", type=pathlib.Path, default=ROOT / "target/prove")
-    parser.add_argument("--report", type=pathlib.Path, default=ROOT / "docs/durability-report.md")
-    parser.add_argument("--seeds", type=int, default=25_000, help="seeds of each scenario")
-    parser.add_argument("--mutant-seeds", type=int, default=2000, help="seeds for each planted bug")
-    parser.add_argument("--jobs", type=int, default=2, help="simulations at the same time")
-    parser.add_argument("--parts", nargs="*", choices=PARTS, default=PARTS)
-    parser.add_argument("--drills", nargs="+", choices=DRILLS, default=DRILLS)
-    options = parser.parse_args()
-    sim, server = Results(options.results, options.sim), Results(options.results, options.bin)
+    options = parse_options()
+    sim = Results(options.results, options.sim or options.bin.with_name("trioxide-sim"))
+    server = Results(options.results, options.bin)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
+    obstacle = None
     try:
         run(options, sim, server)
+        if "porcupine" in options.parts:
+            obstacle = run_porcupine(options.results, sim, server)
     except KeyboardInterrupt:
         raise SystemExit("interrupted; run the same command to continue") from None
     finally:
-        options.report.write_text(report(sim, server))
+        options.report.write_text(report.render(sim, server, DRILLS, obstacle))
         print(f"wrote {options.report}; results and histories are in {options.results}")
     if sim.has_failures() or server.has_failures():
         raise SystemExit("some tests failed; see the report")

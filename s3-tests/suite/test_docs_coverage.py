@@ -7,7 +7,9 @@ import pytest
 from harness.pages import blocks
 from harness.server import ROOT
 
-PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
+# `make prove` writes this page. Its blocks have output, and commands that build other commits.
+REPORT = ROOT / "docs/durability-report.md"
+PAGES = [ROOT / "README.md", *sorted({*(ROOT / "docs").glob("*.md")} - {REPORT})]
 
 # Languages of blocks that contain no commands.
 DATA = {"toml", "yaml", "json", "xml", "rust", "diff"}

@@ -1,0 +1,176 @@
+"""Renders the durability report from the saved results of `make prove`."""
+
+import collections
+import datetime
+import re
+import statistics
+import subprocess
+import textwrap
+import tomllib
+
+from . import ROOT
+from .results import verdict
+
+SCENARIOS = ["cluster", "raft"]
+FINDINGS = ROOT / "crates/sim/findings.toml"
+
+
+def table(head, rows):
+    lines = [head, ["---"] * len(head), *rows]
+    return "\n".join("| " + " | ".join(map(str, line)) + " |" for line in lines)
+
+
+def paragraph(text):
+    return textwrap.fill(
+        " ".join(text.split()), 100, break_long_words=False, break_on_hyphens=False
+    )
+
+
+def block(lines):
+    return "\n".join(["```text", *lines, "```"])
+
+
+def counts(result):
+    """Returns the numbers in the last line of a simulation or a check."""
+    pairs = re.findall(r" (\w+)=(\d+)", result["lines"][-1])
+    return {name: int(count) for name, count in pairs if name not in ("violations", "trace")}
+
+
+def output(title, result, lines):
+    """Returns a section with the verdict, and with the slice `lines` of the output."""
+    if result is None:
+        return f"{title}: not run"
+    text = block(line[:200] for line in result["lines"][lines])
+    return f"{title}: {verdict(result)}\n\n{text}"
+
+
+def simulations(sim):
+    summary, coverage, failures = [], [], []
+    for scenario in SCENARIOS:
+        results = {int(one["name"].split()[1]): one for one in sim.starting_with(f"{scenario} ")}
+        totals, seeds = collections.Counter(), collections.Counter()
+        for seed, result in sorted(results.items()):
+            if result["passed"]:
+                numbers = counts(result)
+                totals.update(numbers)
+                seeds.update(numbers.keys())
+            else:
+                title = f"`trioxide-sim one --scenario {scenario} --seed {seed}`"
+                failures.append(output(title, result, slice(1)))
+        failed = sum(not result["passed"] for result in results.values())
+        operations, seconds = totals.pop("operations", 0), totals.pop("simulated", 0)
+        summary.append([scenario, len(results), failed, operations, seconds])
+        coverage += [[scenario, f"`{name}`", totals[name], seeds[name]] for name in sorted(totals)]
+    return [
+        "## Simulations",
+        table(
+            ["scenario", "seeds", "failed", "acknowledged operations", "simulated seconds"], summary
+        ),
+        "Operations, seconds and events are counted only in the seeds that passed.",
+        "### Open violations",
+        *(failures or ["None in these seeds."]),
+        "### Faults, effects and checks",
+        "A fault that is missing from this table was not tested.",
+        table(["scenario", "event", "times", "seeds"], coverage),
+        output("### Twenty seeds, each run twice", sim.get("repeats"), slice(3)),
+        output("### Planted bugs", sim.get("mutants"), slice(None)),
+    ]
+
+
+def findings(path):
+    entries = tomllib.loads(path.read_text()).get("finding", []) if path.exists() else []
+    introduction = paragraph(
+        """To repeat a violation, run its commands in a clone of the repository. They build the
+        simulation from a commit that has the bug."""
+    )
+    parts = ["## Violations found and fixed since the last release"]
+    parts.append(introduction if entries else "None.")
+    for number, entry in enumerate(entries, 1):
+        folder = f"../trioxide-finding-{number}"
+        commands = [
+            f"git worktree add --detach {folder} {entry['commit']}",
+            f"(cd {folder} && cargo run --release -p sim -- {entry['command']})",
+        ]
+        fields = ("violation", "cause", "fix")
+        parts.append(f"### Finding {number}")
+        parts += [paragraph(f"**{field.capitalize()}:** {entry[field]}") for field in fields]
+        parts.append(block(commands))
+    return parts
+
+
+def drills(server, names):
+    summary, sections, outages = [], [], {}
+    for name in names:
+        results = server.starting_with(f"drill {name} ")
+        if not results:
+            summary.append([f"`{name}`", verdict(None), "", "", ""])
+        for result in results:
+            title, measured = f"`{result['name'].removeprefix('drill ')}`", result["measurements"]
+            numbers = [measured.get("writes", 0), measured.get("operations", 0)]
+            summary.append([title, verdict(result), round(result["seconds"]), *numbers])
+            for fault, seconds in measured.get("outages", {}).items():
+                outages.setdefault(fault, []).extend(seconds)
+            if not result["passed"]:
+                sections.append(output(f"### {title}", result, slice(-12, None)))
+    rows = [
+        [fault, len(seconds), f"{statistics.median(seconds):.2f}", f"{max(seconds):.2f}"]
+        for fault, seconds in outages.items()
+    ]
+    return [
+        "## Drills with real processes",
+        "To repeat a drill, run `python -m drills.NAME` with these options in `s3-tests`.",
+        table(["drill", "result", "seconds", "verified writes", "checked operations"], summary),
+        paragraph(
+            """Both columns count only acknowledged requests. The objects of the verified writes
+            were read back and compared byte by byte. The checked operations are on shared keys,
+            and the simulation's checker found their history linearizable."""
+        ),
+        *sections,
+        "### Outage after each kind of fault",
+        paragraph(
+            """An outage is the longest time without an acknowledged write. If a fault stops all
+            processes, the outage counts from their restart until they are ready."""
+        ),
+        table(["fault", "times", "median (s)", "maximum (s)"], rows),
+    ]
+
+
+def porcupine(programs, obstacle):
+    results = [result for one in programs for result in one.starting_with("porcupine ")]
+    passed = [counts(result) for result in results if result["passed"]]
+    parts = ["## Second check with porcupine"]
+    if results:
+        operations = sum(numbers["operations"] for numbers in passed)
+        parts.append(
+            paragraph(
+                f"""[porcupine](https://github.com/anishathalye/porcupine) has read {len(results)}
+                histories of simulations and drills. It found {len(passed)} of them linearizable,
+                with {operations} operations."""
+            )
+        )
+    if obstacle:
+        parts.append(f"The last run of `make prove` skipped this check, because {obstacle}.")
+    elif not results:
+        parts.append("This check has not run.")
+    failed = (result for result in results if not result["passed"])
+    return parts + [output(f"`{result['name']}`", result, slice(1)) for result in failed]
+
+
+def render(sim, server, drill_names, porcupine_obstacle=None, findings_file=FINDINGS):
+    describe = ["git", "describe", "--always", "--dirty"]
+    commit = subprocess.run(describe, cwd=ROOT, text=True, capture_output=True).stdout.strip()
+    builds = [[one.program.name, one.build] for one in (sim, server)]
+    parts = [
+        "# Durability report",
+        paragraph(
+            f"""`make prove` wrote this page on {datetime.date.today()}, at commit
+            `{commit or "unknown"}`. A seed repeats its events only with the same build.
+            [Simulation](simulation.md) explains the tests and what they leave out."""
+        ),
+        table(["program", "start of its SHA-256"], builds),
+        *simulations(sim),
+        *findings(findings_file),
+        *drills(server, drill_names),
+        *porcupine((sim, server), porcupine_obstacle),
+    ]
+    return "\n\n".join(parts) + "\n"

@@ -1,0 +1,92 @@
+"""Saved results of `make prove`."""
+
+import hashlib
+import json
+import re
+import signal
+import subprocess
+import threading
+import time
+
+from . import ROOT
+
+
+class Results:
+    """Results of one build of a program, by name. The file has one line of JSON for each."""
+
+    def __init__(self, folder, program):
+        self.program = program.absolute()
+        self.build = hashlib.sha256(program.read_bytes()).hexdigest()[:12]
+        self.folder = folder.absolute() / f"{program.name}-{self.build}"
+        self.folder.mkdir(parents=True, exist_ok=True)
+        self._lock = threading.Lock()
+        self._file = self.folder / "results.jsonl"
+        with open(self._file, "a+b") as file:
+            file.seek(0)
+            # An interruption can leave an incomplete last line.
+            lines = [line for line in file if line.endswith(b"\n")]
+            file.truncate(sum(map(len, lines)))
+        self._results = {result["name"]: result for result in map(json.loads, lines)}
+
+    def path(self, name):
+        """Returns a path for the files that belong to a result."""
+        return self.folder / re.sub(r"\W+", "-", name)
+
+    def get(self, name):
+        return self._results.get(name)
+
+    def starting_with(self, prefix):
+        return [result for name, result in self._results.items() if name.startswith(prefix)]
+
+    def add(self, name, result):
+        result = {"name": name, **result}
+        with self._lock, open(self._file, "a") as file:
+            file.write(json.dumps(result) + "\n")
+            self._results[name] = result
+
+    def has_failures(self):
+        return not all(result["passed"] for result in self._results.values())
+
+
+def execute(command, timeout=None, cleans_up=False, cwd=ROOT / "s3-tests"):
+    """Runs a command and returns its result. An interrupted command has none.
+
+    A command that `cleans_up` gets exactly one SIGTERM after an interruption, and time to end.
+    """
+    began = time.monotonic()
+    with subprocess.Popen(
+        command,
+        cwd=cwd,
+        text=True,
+        errors="replace",
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        start_new_session=cleans_up,
+    ) as process:
+        try:
+            output = process.communicate(timeout=timeout)[0]
+        except subprocess.TimeoutExpired:
+            end(process, cleans_up)
+            return {"passed": False, "seconds": timeout, "lines": [f"no result after {timeout} s"]}
+        except KeyboardInterrupt:
+            end(process, cleans_up)
+            raise
+    if -process.returncode in (signal.SIGINT, signal.SIGTERM):
+        raise KeyboardInterrupt
+    return {
+        "passed": process.returncode == 0,
+        "seconds": round(time.monotonic() - began, 3),
+        "lines": output.splitlines() or [f"exit code {process.returncode}"],
+    }
+
+
+def end(process, cleans_up):
+    if cleans_up:
+        process.terminate()
+        process.communicate()
+    else:
+        process.kill()
+
+
+def verdict(result):
+    return "not run" if result is None else "passed" if result["passed"] else "FAILED"
