@@ -7,7 +7,6 @@ fault interrupted uploads. Full disks need root.
 
 import contextlib
 import errno
-import functools
 import os
 import time
 
@@ -22,7 +21,8 @@ from harness.virtual_disk import VirtualDisk
 from harness.workload import KIB, MIB, Workload
 from processes import wait_until
 
-BUCKET, DAMAGED_BUCKET = "fault-drill", "damaged"
+# Buckets for the load, and for the objects that single faults need.
+BUCKET, PROBE_BUCKET = "fault-drill", "probes"
 HOUR = 3600
 # Object sizes. Datanodes write the small ones through their logs, and the large one directly.
 SIZES = [100, 5000, 5000, 100 * KIB]
@@ -39,7 +39,8 @@ class Drill:
 
     def __init__(self, cluster, injectors, load, away):
         self.cluster, self.injectors, self.load, self.away = cluster, injectors, load, away
-        # Start of the period in which the outage is measured.
+        # Start of the period in which the outage is measured. A fault that has to stop all uploads
+        # moves it to its own end.
         self.began = time.monotonic()
 
     def choose(self, role):
@@ -63,14 +64,13 @@ class Drill:
         self.wait_for_uploads()
 
     def hold_refusing(self, code):
-        """Lets a fault last that stops all uploads. The outage counts from the end of the fault."""
+        """Lets a fault last that stops all uploads."""
 
         def is_refusing():
             return any(at > self.began and code in error for at, error in self.load.errors)
 
         self.wait(is_refusing, f"clients get {code}")
         time.sleep(self.away)
-        self.began = time.monotonic()
 
     def watch_log(self, name, message):
         """Returns a function that tells whether the process has logged the message since now."""
@@ -95,6 +95,7 @@ def jump_all_clocks(drill):
     for injector in drill.injectors.values():
         injector.clock_offset = 49 * HOUR
     drill.hold_refusing("RequestTimeTooSkewed")
+    drill.began = time.monotonic()
     for injector in drill.injectors.values():
         injector.clock_offset = 0
 
@@ -125,11 +126,11 @@ def flip_bits(drill, replicas):
     """Damages replicas of a new object. Reads stay correct, and the replicas are repaired."""
     cluster, key, body = drill.cluster, os.urandom(8).hex(), os.urandom(200 * KIB)
     clients = [boto(url, cluster.keys, retries=4) for url in cluster.s3_urls()]
-    clients[0].put_object(Bucket=DAMAGED_BUCKET, Key=key, Body=body)
+    clients[0].put_object(Bucket=PROBE_BUCKET, Key=key, Body=body)
 
     def intact_replicas():
         for client in clients:
-            found = client.get_object(Bucket=DAMAGED_BUCKET, Key=key)["Body"].read()
+            found = client.get_object(Bucket=PROBE_BUCKET, Key=key)["Body"].read()
             assert found == body, f"a client has read wrong bytes from {key}"
         names = [
             name for name in cluster.names("datanode") if damage.find(cluster.data(name), body)
@@ -162,7 +163,9 @@ def filled(drill, names):
     for filler in fillers:
         filler.unlink()
     # A datanode may exit if it cannot write to its log. A service manager would start it again.
-    drill.cluster.start(*names).wait_ready(*names)
+    if ended := [name for name in names if not drill.cluster.process(name).alive()]:
+        print(f"starting {ended} again, which exited on a full disk")
+        drill.cluster.start(*ended).wait_ready(*ended)
     ballasts = [drill.cluster.data(name) / "blocks/ballast" for name in names]
     drill.wait(lambda: all(path.exists() for path in ballasts), f"{names} restore their ballast")
 
@@ -173,8 +176,15 @@ def fill_one_disk(drill):
 
 
 def fill_all_disks(drill):
+    """Fills all disks. Uploads are refused, while reads and deletes continue."""
+    client = boto(drill.cluster.s3_urls()[0], drill.cluster.keys, retries=4)
+    probe, body = {"Bucket": PROBE_BUCKET, "Key": "kept"}, os.urandom(200 * KIB)
+    client.put_object(**probe, Body=body)
     with filled(drill, drill.cluster.names("datanode")):
         drill.hold_refusing("StorageFull")
+        assert client.get_object(**probe)["Body"].read() == body
+        client.delete_object(**probe)
+        drill.began = time.monotonic()
 
 
 def fault(function, *arguments, **options):
@@ -206,20 +216,22 @@ KINDS = {
         "full disks of all datanodes (from when they have space)": fill_all_disks,
     },
 }
+FAULTS = {name: cause for kind in KINDS.values() for name, cause in kind.items()}
 
 
-def start_cluster(folder, binary, kind, cleanup):
+def start_cluster(folder, binary, faults, cleanup):
     """Starts a cluster, and returns it with the fault injectors. `cleanup` removes it."""
+    kinds = {kind for kind, names in KINDS.items() if names.keys() & faults}
     # A pipeline needs three datanodes with free space.
-    datanodes = 4 if kind == "full-disk" else 3
+    datanodes = 4 if "full-disk" in kinds else 3
     cluster = Cluster(folder, binary).create(datanode=datanodes, free_ports=True, extra=CONFIG)
     injectors = {name: Faults(folder / f"{name}.faults") for name in cluster.names()}
     for name, injector in injectors.items():
         cluster.process(name).env.update(injector.env)
     for name in cluster.names("datanode"):
-        if kind == "bit-flip":
+        if "bit-flip" in kinds:
             cluster.process(name).env.update(SCRUB_OFTEN)
-        if kind == "full-disk":
+        if "full-disk" in kinds:
             disk = VirtualDisk(folder / f"{name}.disk", cluster.data(name), DISK_SIZE)
             cleanup.enter_context(disk)
     cleanup.callback(cluster.kill, *cluster.names())
@@ -227,28 +239,28 @@ def start_cluster(folder, binary, kind, cleanup):
     return cluster, injectors
 
 
-def run(folder, binary, record, kind, rounds, away=2.0, say=functools.partial(print, flush=True)):
-    """Causes each fault of this kind `rounds` times, in a new cluster."""
+def run(folder, binary, record, title, faults, away=2.0, say=print):
+    """Causes these faults one after another, in a new cluster. `title` names the history."""
     with contextlib.ExitStack() as cleanup:
-        cluster, injectors = start_cluster(folder, binary, kind, cleanup)
+        cluster, injectors = start_cluster(folder, binary, faults, cleanup)
         urls = cluster.s3_urls()
-        for bucket in (BUCKET, DAMAGED_BUCKET):
+        for bucket in (BUCKET, PROBE_BUCKET):
             boto(urls[0], cluster.keys, retries=8).create_bucket(Bucket=bucket)
         # Disable retries, because the SDK's backoff would hide how quickly the cluster recovers.
         load = Workload(urls, cluster.keys, BUCKET, 2, SIZES, multipart=0, retries=0, pause=0.03)
         drill = Drill(cluster, injectors, load, away)
-        with load, record.registers(urls, cluster.keys, kind):
+        with load, record.registers(urls, cluster.keys, title):
             drill.wait_for_uploads()
-            for name, cause in [*KINDS[kind].items()] * rounds:
+            for name in faults:
                 drill.began = time.monotonic()
-                cause(drill)
+                FAULTS[name](drill)
                 drill.wait_for_uploads()
                 record.add_outage(name, load.longest_gap(drill.began, only_uploads=True))
                 say(f"{name}: no upload for {record.outages[name][-1]:.2f} s")
         wait_replicas(cluster)
         ended = [name for name in cluster.names() if not cluster.process(name).alive()]
         assert not ended, f"these processes exited without a fault of their own: {ended}"
-        say(f"{kind}: {load.verify()} keys are intact, {len(load.errors)} requests failed")
+        say(f"{load.verify()} keys are intact, {len(load.errors)} requests failed")
         record.writes += load.total()
 
 
@@ -260,7 +272,8 @@ def main():
     options = parser.parse_args()
     with recording(options) as (folder, record):
         for kind in options.faults:
-            run(folder / kind, options.bin, record, kind, options.rounds, options.away)
+            faults = list(KINDS[kind]) * options.rounds
+            run(folder / kind, options.bin, record, kind, faults, options.away)
 
 
 if __name__ == "__main__":

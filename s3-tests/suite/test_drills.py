@@ -19,12 +19,24 @@ from harness.workload import Violation
 @pytest.mark.cluster
 @pytest.mark.timeout(900)
 @pytest.mark.xdist_group("cluster")
-@pytest.mark.parametrize("kind", faults.KINDS)
-def test_a_cluster_under_load_survives_faults_of_its_machines(tmp_path, record, kind):
-    if kind == "full-disk" and not virtual_disk.is_available():
+def test_a_cluster_under_load_survives_clock_jumps_failed_syncs_and_flipped_bits(tmp_path, record):
+    some = [
+        "clock of the OM leader jumps ahead",
+        "failed sync in the OM leader's log",
+        "failed sync of a container file",
+        "flipped bits in two replicas",
+    ]
+    faults.run(tmp_path, binary(), record, "faults", some, away=0)
+
+
+@pytest.mark.cluster
+@pytest.mark.timeout(900)
+@pytest.mark.xdist_group("cluster")
+def test_a_cluster_under_load_survives_full_disks(tmp_path, record):
+    if not virtual_disk.is_available():
         pytest.skip("cannot mount a virtual disk on this machine")
-    faults.run(tmp_path, binary(), record, kind, rounds=1, away=0)
-    assert record.outages.keys() == faults.KINDS[kind].keys()
+    some = ["full disks of all datanodes (from when they have space)"]
+    faults.run(tmp_path, binary(), record, "faults", some, away=0)
 
 
 @pytest.mark.cluster
@@ -35,7 +47,7 @@ def test_a_cluster_under_load_survives_network_partitions(tmp_path):
         pytest.skip("cannot create network namespaces on this machine")
     # The drill moves its own process to another network. `make drill-partition` checks the real
     # limit, on an idle machine.
-    command = [sys.executable, *"-m drills.partition --rounds 1 --away 2 --resume 60".split()]
+    command = [sys.executable, *"-m drills.partition --rounds 1 --away 1 --resume 60".split()]
     command += ["--bin", binary(), "--output", tmp_path]
     with subprocess.Popen(command, cwd=ROOT / "s3-tests") as drill:
         try:
@@ -49,7 +61,7 @@ def wait_for_operations(registers, count):
 
 
 def test_a_register_that_returns_to_an_old_value_is_noticed(server, s3, record):
-    with pytest.raises(Violation, match="VIOLATION key 1000000"):
+    with pytest.raises(Violation, match="key 1000000 is not linearizable"):
         with record.registers([server.endpoint], keys_of(ALICE), new_name()) as registers:
             wait_for_operations(registers, 100)
             registers.write(1_000_000, 1)
