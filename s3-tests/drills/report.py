@@ -56,7 +56,7 @@ def simulations(sim):
                 seeds.update(numbers.keys())
             else:
                 title = f"`trioxide-sim one --scenario {scenario} --seed {seed}`"
-                failures.append(output(title, result, slice(1)))
+                failures.append(output(title, result, slice(2)))
         failed = sum(not result["passed"] for result in results.values())
         operations, seconds = totals.pop("operations", 0), totals.pop("simulated", 0)
         summary.append([scenario, len(results), failed, operations, seconds])

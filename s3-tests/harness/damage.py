@@ -17,7 +17,7 @@ def find(data, content):
 
 
 def flip_bit(data, content):
-    """Flips one bit of the content in the first container file that has it, and returns the path."""
+    """Flips one bit of the content in the first container file that has it. Returns the path."""
     found = find(data, content)
     assert found, f"no container file in {data} has the content"
     path, at = found
