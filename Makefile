@@ -30,6 +30,8 @@ IMAGE_ARGS ?=
 APPLICATIONS ?=
 # Additional arguments for pytest in `make test-console`.
 CONSOLE_ARGS ?=
+# Arguments for `make bench`, for example BENCH_ARGS='--servers trioxide --operations small'.
+BENCH_ARGS ?=
 # Seeds of `make sim` and `make sim-mutants`. The last one is not included.
 SIM_SEEDS ?= 1..201
 # Fuzz targets of `make fuzz`, and the time for each in seconds.
@@ -79,7 +81,7 @@ help:
 	@echo '  make drill-outages measure how long writes stop after a partition and on a full disk'
 	@echo '  make prove         run simulations and drills, and write docs/durability-report.md; can be resumed'
 	@echo '  make fuzz          fuzz the parsers for untrusted input (needs cargo-fuzz and nightly Rust)'
-	@echo '  make bench         measure throughput, latency, CPU, syncs and memory over HTTP'
+	@echo '  make bench         measure the cost of each request, next to a bare HTTP server and peers'
 	@echo '  make bench-hadoop  compare hdfs dfs with the AWS CLI; move and delete 1,000,000 files'
 
 console:
@@ -133,7 +135,7 @@ cluster-stop:
 
 bench:
 	cargo build --release --locked -p server -p bench
-	$(TARGET)/release/trioxide-bench --server $(RELEASE)
+	$(TARGET)/release/trioxide-bench $(BENCH_ARGS)
 
 bench-hadoop: venv
 	cargo build --release --locked -p server

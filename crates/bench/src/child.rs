@@ -1,60 +1,17 @@
-//! Child processes that are killed when the benchmark ends.
+//! Child processes that do not outlive the benchmark.
 
-use std::process::{Child, ChildStderr, Command, ExitStatus};
-use std::time::{Duration, Instant};
+use std::process::{Child, Command, Stdio};
 
 use crate::error::BenchError;
 
+/// Child process that is killed when this value is dropped.
 #[derive(Debug)]
-pub(crate) struct Started(Child);
+pub(crate) struct Started(pub(crate) Child);
 
 impl Started {
     pub(crate) fn start(command: &mut Command) -> Result<Self, BenchError> {
-        let name = command.get_program().to_string_lossy().into_owned();
+        let name = command.get_program().display().to_string();
         command.spawn().map(Self).map_err(BenchError::io(format!("starting {name}")))
-    }
-
-    pub(crate) fn pid(&self) -> u32 {
-        self.0.id()
-    }
-
-    pub(crate) fn take_stderr(&mut self) -> Option<ChildStderr> {
-        self.0.stderr.take()
-    }
-
-    /// Returns the exit status, or `None` while the process is running.
-    pub(crate) fn ended(&mut self) -> Result<Option<ExitStatus>, BenchError> {
-        self.0.try_wait().map_err(BenchError::io("checking a child process"))
-    }
-
-    /// Waits up to `at_most` for the process to exit. Returns `None` if it is still running.
-    pub(crate) async fn end_within(
-        &mut self,
-        at_most: Duration,
-    ) -> Result<Option<ExitStatus>, BenchError> {
-        let give_up_at = Instant::now() + at_most;
-        loop {
-            match self.ended()? {
-                None if Instant::now() < give_up_at => {
-                    tokio::time::sleep(Duration::from_millis(20)).await
-                }
-                ended => return Ok(ended),
-            }
-        }
-    }
-
-    pub(crate) fn signal(&self, name: &str) -> Result<(), BenchError> {
-        let pid = self.pid().to_string();
-        let status = Command::new("kill")
-            .args([&format!("-{name}"), &pid])
-            .status()
-            .map_err(BenchError::io("running kill"))?;
-        match status.success() {
-            true => Ok(()),
-            false => {
-                Err(BenchError::Unexpected(format!("kill -{name} {pid} exited with {status}")))
-            }
-        }
     }
 }
 
@@ -64,4 +21,16 @@ impl Drop for Started {
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
+}
+
+/// Runs a command to its end and returns its standard output.
+pub(crate) fn output(command: &mut Command) -> Result<String, BenchError> {
+    let name = command.get_program().display().to_string();
+    let output = command.stdin(Stdio::null()).output();
+    let output = output.map_err(BenchError::io(format!("running {name}")))?;
+    if !output.status.success() {
+        let message = String::from_utf8_lossy(&output.stderr);
+        return Err(BenchError::Unexpected(format!("{name} failed: {}", message.trim())));
+    }
+    Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }

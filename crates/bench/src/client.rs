@@ -21,6 +21,8 @@ pub(crate) struct Target {
     pub(crate) host: String,
     pub(crate) bucket: String,
     pub(crate) keys: Keys,
+    /// Sends `UNSIGNED-PAYLOAD` instead of the body's SHA-256.
+    pub(crate) unsigned_payload: bool,
 }
 
 impl Target {
@@ -62,14 +64,6 @@ impl Payload {
         bytes.truncate(usize::try_from(length).unwrap_or(usize::MAX));
         Self::new(bytes)
     }
-
-    pub(crate) fn bytes(&self) -> &Bytes {
-        &self.bytes
-    }
-
-    pub(crate) fn len(&self) -> u64 {
-        self.bytes.len() as u64
-    }
 }
 
 /// Request to send. Its path and query are already in SigV4's canonical form.
@@ -79,6 +73,13 @@ pub(crate) struct Ask {
     pub(crate) path: String,
     pub(crate) query: String,
     pub(crate) payload: Payload,
+}
+
+impl Ask {
+    /// Returns a request without a query or a body.
+    pub(crate) fn new(method: Method, path: String) -> Self {
+        Self { method, path, query: String::new(), payload: Payload::empty() }
+    }
 }
 
 /// Response whose body has been read and discarded.
@@ -101,7 +102,7 @@ impl Client {
         Self { target, signer, connection: None }
     }
 
-    pub(crate) fn target(&self) -> &Target {
+    pub(crate) fn target(&self) -> &Arc<Target> {
         &self.target
     }
 
@@ -136,12 +137,16 @@ impl Client {
     }
 
     fn signed(&mut self, ask: &Ask) -> Result<Request<Full<Bytes>>, BenchError> {
+        let payload_hash = match self.target.unsigned_payload {
+            true => "UNSIGNED-PAYLOAD",
+            false => &*ask.payload.hash,
+        };
         let canonical = Canonical {
             method: ask.method.as_str(),
             path: &ask.path,
             query: &ask.query,
             host: &self.target.host,
-            payload_hash: &ask.payload.hash,
+            payload_hash,
         };
         let signed = self.signer.sign(canonical, SystemTime::now())?;
         let uri = if ask.query.is_empty() {
@@ -153,7 +158,7 @@ impl Client {
             .method(ask.method.clone())
             .uri(uri)
             .header(HOST, &self.target.host)
-            .header("x-amz-content-sha256", &*ask.payload.hash)
+            .header("x-amz-content-sha256", payload_hash)
             .header("x-amz-date", signed.date)
             .header(AUTHORIZATION, signed.authorization)
             .body(Full::new(ask.payload.bytes.clone()))?)
@@ -176,9 +181,7 @@ impl Client {
     /// Creates the bucket if it does not exist.
     pub(crate) async fn ensure_bucket(&mut self) -> Result<(), BenchError> {
         let path = format!("/{}", self.target.bucket);
-        let create =
-            Ask { method: Method::PUT, path, query: String::new(), payload: Payload::empty() };
-        match self.send(&create).await {
+        match self.send(&Ask::new(Method::PUT, path)).await {
             Ok(_) | Err(BenchError::Status { status: StatusCode::CONFLICT, .. }) => Ok(()),
             Err(error) => Err(error),
         }
@@ -197,4 +200,42 @@ pub(crate) async fn connect(host: &str) -> Result<SendRequest<Full<Bytes>>, Benc
         let _ = connection.await;
     });
     Ok(sender)
+}
+
+/// Percent-encodes text for a canonical query string.
+pub(crate) fn encoded(text: &str) -> String {
+    let mut encoded = String::with_capacity(text.len());
+    for byte in text.bytes() {
+        match byte {
+            b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'~' => {
+                encoded.push(char::from(byte))
+            }
+            _ => encoded.push_str(&format!("%{byte:02X}")),
+        }
+    }
+    encoded
+}
+
+/// Returns the content of the first element with this name.
+pub(crate) fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
+    let (_, rest) = xml.split_once(&format!("<{name}>"))?;
+    rest.split_once(&format!("</{name}>")).map(|(value, _)| value)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn queries_are_encoded_as_signatures_require() {
+        assert_eq!(encoded("a/b c+d=~é"), "a%2Fb%20c%2Bd%3D~%C3%A9");
+    }
+
+    #[test]
+    fn an_element_is_found_by_its_whole_name() {
+        let xml = "<R><KeyCount>2</KeyCount><Key>a</Key></R>";
+        assert_eq!(element(xml, "Key"), Some("a"));
+        assert_eq!(element(xml, "KeyCount"), Some("2"));
+        assert_eq!(element(xml, "Prefix"), None);
+    }
 }

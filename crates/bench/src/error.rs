@@ -1,7 +1,8 @@
 //! Errors that abort a benchmark run.
 
+use std::error::Error;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum BenchError {
@@ -30,8 +31,6 @@ pub(crate) enum BenchError {
     Unexpected(String),
     #[error("a worker failed")]
     Worker(#[from] tokio::task::JoinError),
-    #[error("cannot write the report")]
-    Json(#[from] serde_json::Error),
     #[error("interrupted")]
     Interrupted,
 }
@@ -40,5 +39,16 @@ impl BenchError {
     pub(crate) fn io(attempt: impl Into<String>) -> impl FnOnce(io::Error) -> Self {
         let attempt = attempt.into();
         move |source| Self::Io { attempt, source }
+    }
+
+    pub(crate) fn file(attempt: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
+        let path = path.to_owned();
+        move |source| Self::File { attempt, path, source }
+    }
+
+    /// Returns the message, followed by the messages of its causes.
+    pub(crate) fn with_causes(&self) -> String {
+        let chain = std::iter::successors(Some(self as &dyn Error), |&error| error.source());
+        chain.map(ToString::to_string).collect::<Vec<_>>().join(": ")
     }
 }

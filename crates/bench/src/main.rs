@@ -1,10 +1,9 @@
-//! Measures a running server with complete, signed requests over HTTP.
+//! Measures what complete, signed S3 requests cost, and prints a report in Markdown.
 //!
-//! Each scenario is a file in [`scenario`], which begins with a question and an estimate of the
-//! result. Every result is printed with the machine, the commit, the data set, percentiles, and the
-//! resources that the server used: CPU time, fsyncs and memory. Results are only reported: a slow
-//! server does not make a run fail.
+//! One run puts the same load on Trioxide binaries, a bare HTTP server, local clusters and peers.
+//! Compare figures only within a run. A slow server does not make a run fail.
 
+mod bare;
 mod child;
 mod cli;
 mod client;
@@ -12,55 +11,49 @@ mod cost;
 mod drive;
 mod error;
 mod launch;
-mod plain;
+mod multipart;
+mod operation;
+mod pages;
+mod peers;
+mod perf;
 mod report;
-mod scenario;
+mod run;
 mod sign;
 
-use clap::Parser;
+use std::process::ExitCode;
 
-use crate::cli::{Cli, Command};
+use clap::Parser;
+use tokio::signal::unix::{SignalKind, signal};
+
+use crate::cli::Cli;
 use crate::error::BenchError;
-use crate::launch::Launched;
-use crate::report::{Form, Report};
-use crate::scenario::Bench;
+
+/// Trioxide's allocator, so that the bare server pays the same for an allocation.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 #[tokio::main]
-async fn main() -> std::process::ExitCode {
-    match run(Cli::parse()).await {
-        Ok(()) => std::process::ExitCode::SUCCESS,
+async fn main() -> ExitCode {
+    match run_until_signal(Cli::parse()).await {
+        Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            let mut text = format!("trioxide-bench: {error}");
-            let mut source = std::error::Error::source(&error);
-            while let Some(cause) = source {
-                text.push_str(&format!(": {cause}"));
-                source = cause.source();
-            }
-            eprintln!("{text}");
-            std::process::ExitCode::FAILURE
+            eprintln!("trioxide-bench: {}", error.with_causes());
+            ExitCode::FAILURE
         }
     }
 }
 
-async fn run(cli: Cli) -> Result<(), BenchError> {
-    if let Some(Command::PlainServer { listen, file }) = &cli.command {
-        return plain::serve(*listen, file).await;
+/// Cancels the run on a signal, which stops the servers and removes their data.
+async fn run_until_signal(cli: Cli) -> Result<(), BenchError> {
+    if let Some(address) = cli.serve_bare {
+        return bare::serve(address).await;
     }
-    let launched = match &cli.target.server {
-        Some(binary) => Some(Launched::start(binary, &cli.target.data).await?),
-        None => None,
-    };
-    let bench = Bench::new(&cli, launched.as_ref())?;
-    let form = if cli.json { Form::Json } else { Form::Text };
-    let mut report = Report::new(bench.describe(), form);
-    let command = cli.command.unwrap_or(Command::Suite(cli.suite));
-    let outcome = tokio::select! {
-        outcome = scenario::run(&bench, command, &mut report) => outcome,
-        _ = tokio::signal::ctrl_c() => Err(BenchError::Interrupted),
-    };
-    if let Some(launched) = launched {
-        launched.stop().await?;
+    let listen = |kind| signal(kind).map_err(BenchError::io("listening for signals"));
+    let mut interrupt = listen(SignalKind::interrupt())?;
+    let mut terminate = listen(SignalKind::terminate())?;
+    tokio::select! {
+        result = run::run(&cli) => result,
+        _ = interrupt.recv() => Err(BenchError::Interrupted),
+        _ = terminate.recv() => Err(BenchError::Interrupted),
     }
-    report.finish()?;
-    outcome
 }
