@@ -58,6 +58,7 @@ impl Change for AdoptContainers {
                 used: 0,
                 blocks: 0,
                 sequence: None,
+                deletions: None,
             };
             insert(tables, container, &row)?;
             adopted += 1;

@@ -4,7 +4,7 @@ use minicbor::{Decode, Encode};
 use tables::{StorageFault, WriteTables};
 
 use super::Change;
-use crate::rows::{DeletionRow, delete, get};
+use crate::rows::{ContainerPhase, ContainerRow, DeletionRow, delete, get, put};
 
 /// The leader proposes this when every existing replica has freed the blocks and the container has
 /// its configured number of replicas.
@@ -21,9 +21,13 @@ impl Change for FinishDeletions {
     fn apply(self, tables: &mut dyn WriteTables) -> Result<u32, StorageFault> {
         let mut finished = 0;
         for transaction in self.transactions {
-            if get::<DeletionRow>(tables, transaction)?.is_some() {
-                delete::<DeletionRow>(tables, transaction);
-                finished += 1;
+            let Some(deletion) = get::<DeletionRow>(tables, transaction)? else { continue };
+            delete::<DeletionRow>(tables, transaction);
+            finished += 1;
+            let row = get::<ContainerRow>(tables, deletion.container)?;
+            if let Some(mut row) = row.filter(|row| row.phase != ContainerPhase::Deleted) {
+                row.finish_deletion(deletion.done);
+                put(tables, deletion.container, &row);
             }
         }
         Ok(finished)

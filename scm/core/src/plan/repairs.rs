@@ -6,7 +6,8 @@
 //! Two rules always hold:
 //! - A replica is removed only if the required number of complete replicas remains on healthy
 //!   datanodes, each with at least as many blocks. Until then, even a damaged replica may hold the
-//!   last intact copy of some block.
+//!   last intact copy of some block. The others may have fewer blocks only if the replica is
+//!   *outdated*: it has missed deletions that they have carried out.
 //! - Nothing is planned before the cluster view is complete: a replica that has not been reported
 //!   yet is not necessarily lost.
 
@@ -207,6 +208,13 @@ pub fn replica_health(
         health.lost_blocks = health.lost_blocks.max(lost);
         health.damaged_blocks = health.damaged_blocks.saturating_add(replica.damaged_blocks);
     }
+    let whole = live.iter().filter(|(datanode, _)| health.whole.contains(datanode));
+    let (suspects, current): (Vec<&(_, &Replica)>, Vec<_>) =
+        whole.partition(|(datanode, _)| row.may_have_missed_deletion(*datanode));
+    if let Some(blocks) = current.iter().map(|(_, replica)| replica.blocks).max() {
+        let outdated = suspects.into_iter().filter(|(_, replica)| replica.blocks > blocks);
+        health.outdated = outdated.map(|(datanode, _)| *datanode).collect();
+    }
     health
 }
 
@@ -217,6 +225,8 @@ pub struct ReplicaHealth {
     pub whole: Vec<DatanodeId>,
     /// Incomplete replicas on datanodes that are not dead.
     pub partial: Vec<DatanodeId>,
+    /// Complete replicas that also have deleted blocks.
+    outdated: Vec<DatanodeId>,
     pub damaged_blocks: u64,
     pub lost_blocks: u64,
     was_written: bool,
@@ -295,7 +305,10 @@ impl Planner<'_> {
         if being_deleted > 0 {
             return;
         }
-        let short_of = health.wanted.saturating_sub(health.whole.len() + being_completed + coming);
+        // A new copy can look outdated while a deletion is on its way, so it is not replaced.
+        let to_replace = health.outdated.iter().filter(|one| row.has_missed_deletion(**one));
+        let kept = health.whole.len() - to_replace.count();
+        let short_of = health.wanted.saturating_sub(kept + being_completed + coming);
         for _ in 0..short_of {
             if !self.copy(id, row, &health) {
                 break;
@@ -338,8 +351,8 @@ impl Planner<'_> {
         count
     }
 
-    /// Picks a surplus replica to remove. Prefers incomplete replicas, then replicas that share a
-    /// rack, then the replica on the datanode with the most containers.
+    /// Picks a surplus replica to remove. Prefers incomplete replicas, then outdated ones, then
+    /// replicas that share a rack, then the replica on the datanode with the most containers.
     fn removable(&self, id: ContainerId, health: &ReplicaHealth) -> Option<DatanodeId> {
         let replica = |datanode: DatanodeId| self.view.replica(id, datanode);
         let blocks = |datanode: DatanodeId| replica(datanode).map_or(0, |replica| replica.blocks);
@@ -352,9 +365,9 @@ impl Planner<'_> {
         // Consider only other replicas with at least as many blocks. A replica with fewer blocks
         // may have silently lost data.
         let is_surplus = |datanode: &DatanodeId| {
-            let others = remaining
-                .iter()
-                .filter(|other| *other != datanode && blocks(**other) >= blocks(*datanode));
+            let needed = if health.outdated.contains(datanode) { 0 } else { blocks(*datanode) };
+            let others =
+                remaining.iter().filter(|other| *other != datanode && blocks(**other) >= needed);
             others.count() >= health.wanted
         };
         let is_open = |datanode: &DatanodeId| {
@@ -367,7 +380,9 @@ impl Planner<'_> {
         }
         let rack =
             |datanode: DatanodeId| self.nodes.0.get(&datanode).and_then(|node| node.rack.as_ref());
-        let whole = health.whole.iter().copied().filter(is_healthy).filter(is_surplus);
+        // Wait for an outdated replica's datanode rather than remove another replica.
+        let candidates = if health.outdated.is_empty() { &health.whole } else { &health.outdated };
+        let whole = candidates.iter().copied().filter(is_healthy).filter(is_surplus);
         whole.max_by_key(|datanode| {
             let same_rack =
                 health.whole.iter().filter(|other| rack(**other) == rack(*datanode)).count();
@@ -447,8 +462,9 @@ impl Planner<'_> {
 }
 
 /// Returns the source datanodes for copying or repairing a replica, best first. The order of
-/// preference is: complete replicas, fewest missing blocks, healthy datanodes. Ties go to the
-/// replica with the most blocks, because a replica with fewer blocks may have silently lost data.
+/// preference is: complete replicas, fewest missing blocks, healthy datanodes, replicas that are
+/// not outdated. Ties go to the replica with the most blocks, because a replica with fewer blocks
+/// may have silently lost data.
 pub fn sources(
     id: ContainerId,
     row: &ContainerRow,
@@ -465,6 +481,7 @@ pub fn sources(
             !health.whole.contains(datanode),
             incomplete,
             !is_healthy,
+            health.outdated.contains(datanode),
             std::cmp::Reverse(blocks),
             *datanode,
         )

@@ -57,6 +57,22 @@ pub struct ContainerRow {
     /// the container is deleted.
     #[n(8)]
     pub sequence: Option<u64>,
+    /// `None` until a deletion has been finished.
+    #[n(9)]
+    pub deletions: Option<DeletionHistory>,
+}
+
+/// Datanodes that have and have not carried out the finished deletions in a container. A deletion
+/// does not wait for a dead datanode whose replica has been replaced, so that replica still has
+/// the blocks if the datanode returns.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct DeletionHistory {
+    /// Datanodes that carried out the last deletion.
+    #[n(0)]
+    pub took_part: Vec<DatanodeId>,
+    /// Datanodes that once had a replica, and have missed a deletion since.
+    #[n(1)]
+    pub missed: Vec<DatanodeId>,
 }
 
 impl ContainerPhase {
@@ -83,6 +99,30 @@ impl ContainerRow {
             self.phase
         );
         self.phase = next;
+    }
+
+    /// Records that a deletion is finished, and which datanodes have carried it out.
+    pub(crate) fn finish_deletion(&mut self, done: Vec<DatanodeId>) {
+        let (before, mut missed) = match self.deletions.take() {
+            Some(DeletionHistory { took_part, missed }) => (took_part, missed),
+            None => (self.members.clone(), Vec::new()),
+        };
+        missed.extend(before.into_iter().filter(|datanode| !done.contains(datanode)));
+        missed.sort_unstable();
+        missed.dedup();
+        self.deletions = Some(DeletionHistory { took_part: done, missed });
+    }
+
+    /// Whether this datanode is known to have missed a deletion.
+    pub fn has_missed_deletion(&self, datanode: DatanodeId) -> bool {
+        self.deletions.as_ref().is_some_and(|history| history.missed.contains(&datanode))
+    }
+
+    /// Whether a replica on this datanode may still have deleted blocks. This includes a copy that
+    /// was made after the last deletion, because the SCM does not record when it was made.
+    pub fn may_have_missed_deletion(&self, datanode: DatanodeId) -> bool {
+        self.has_missed_deletion(datanode)
+            || self.deletions.as_ref().is_some_and(|history| !history.took_part.contains(&datanode))
     }
 
     /// Whether the container is open or closing.

@@ -24,7 +24,7 @@ use tables::{ReadTables, StorageFault, Table, Visit, WriteTables, decode, encode
 use types::{ContainerId, DatanodeId, PipelineId};
 
 pub use cluster::{Authority, ClusterRow};
-pub use container::{ContainerPhase, ContainerRow, unfinished_in};
+pub use container::{ContainerPhase, ContainerRow, DeletionHistory, unfinished_in};
 pub(crate) use container::{is_unfinished_in, note_finished, note_unfinished, parse_index_key};
 pub use counters::Counters;
 pub use datanode::{DatanodeRow, superseded};

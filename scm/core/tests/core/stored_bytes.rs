@@ -94,6 +94,7 @@ fn rows() -> Vec<(&'static str, Vec<u8>)> {
         used: 5,
         blocks: 6,
         sequence: Some(7),
+        deletions: None,
     };
     let deletion =
         DeletionRow { container: ContainerId(5), blocks: vec![1, 300], done: vec![DatanodeId(2)] };

@@ -1,6 +1,6 @@
 use super::*;
 use crate::cluster_view::Scope;
-use crate::commands::{AdoptContainers, Change, SkipIds};
+use crate::commands::{AdoptContainers, Change, FinishDeletions, SkipIds};
 use crate::plan::orders::{NodeOrder, plan_orders};
 use crate::plan::testing::{DEAD_AFTER, STALE_AFTER, World};
 use types::Replication;
@@ -190,6 +190,35 @@ fn a_replica_that_silently_lost_blocks_is_not_the_first_source_and_is_removed_fi
     world.empty(container, &[4]);
     let removed = begun(&world);
     assert!(matches!(removed[..], [(1 | 4, Repair::Delete)]), "{removed:?}");
+}
+
+/// Datanode 4 has replaced datanode 2, which then misses a deletion and returns.
+fn with_outdated_replica() -> (World, ContainerId) {
+    let (mut world, container) = closed_on_three(5);
+    world.hold(4, container, ReplicaPhase::Closed, 7);
+    world.delete_block(container, 1);
+    world.acknowledge(1, &[1, 3, 4]);
+    FinishDeletions { transactions: vec![1] }.apply(&mut world.tables).expect("applies");
+    let current = *world.view.replica(container, DatanodeId(1)).expect("a replica");
+    world.set(2, container, Replica { blocks: current.blocks + 1, ..current });
+    (world, container)
+}
+
+#[test]
+fn a_replica_that_missed_a_deletion_is_removed_although_it_has_the_most_blocks() {
+    let (world, _) = with_outdated_replica();
+    assert_eq!(begun(&world), [(2, Repair::Delete)]);
+}
+
+#[test]
+fn a_replica_that_missed_a_deletion_is_kept_until_it_has_been_replaced() {
+    let (mut world, container) = with_outdated_replica();
+    world.pass_time_without(&[4], DEAD_AFTER);
+    assert_eq!(begun(&world), [(5, Repair::Copy)]);
+    let sources = sources(container, &world.container(container), &world.view, &world.nodes());
+    assert_eq!(sources.last(), Some(&DatanodeId(2)));
+    world.hold(5, container, ReplicaPhase::Closed, 7);
+    assert_eq!(begun(&world), [(2, Repair::Delete)]);
 }
 
 #[test]
