@@ -15,6 +15,9 @@ use std::ops::Range;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
+use rustix::fs::{SeekFrom, seek};
+use rustix::io::Errno;
+
 use super::random::Random;
 use super::scheduler;
 
@@ -525,13 +528,33 @@ impl Disk {
                 .create_new(true)
                 .mode(found.permissions().mode())
                 .open(&target)?;
-            io::copy(&mut File::open(&path)?, &mut &file)?;
+            copy_sparse(&File::open(&path)?, &file)?;
             let inode = file.metadata()?.ino();
             if let Some(tracked) = files.remove(&found.ino()) {
                 self.files.insert(inode, Tracked { file, syncs: Vec::new(), ..tracked });
             }
         }
         Ok(())
+    }
+}
+
+pub(super) fn is_zero(bytes: &[u8]) -> bool {
+    bytes.chunks(PAGE as usize).all(|page| *page == [0; PAGE as usize][..page.len()])
+}
+
+/// Copies a file without filling its holes.
+fn copy_sparse(from: &File, to: &File) -> io::Result<()> {
+    to.set_len(from.metadata()?.len())?;
+    let mut end = 0;
+    loop {
+        let start = match seek(from, SeekFrom::Data(end)) {
+            Err(Errno::NXIO) => return Ok(()),
+            start => start?,
+        };
+        end = seek(from, SeekFrom::Hole(start))?;
+        let mut bytes = vec![0; (end - start) as usize];
+        from.read_exact_at(&mut bytes, start)?;
+        to.write_all_at(&bytes, start)?;
     }
 }
 

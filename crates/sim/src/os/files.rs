@@ -166,6 +166,21 @@ fn is_dropped(file: c_int) -> bool {
     })
 }
 
+/// Stores many zeros as a hole, and returns whether it did. This only saves time: the log fills its
+/// segments with zeros, and a short run uses a small part of them.
+fn write_as_hole(file: c_int, offset: i64, content: &[u8]) -> bool {
+    const MANY: usize = 128 << 10;
+    const PUNCH: c_int = libc::FALLOC_FL_PUNCH_HOLE | libc::FALLOC_FL_KEEP_SIZE;
+    let length = content.len() as i64;
+    content.len() >= MANY
+        && disk::is_zero(content)
+        // SAFETY: The buffer has at least one byte.
+        && unsafe {
+            real::pwrite64(file, content.as_ptr().cast(), 1, offset + length - 1) == 1
+                && real::fallocate64(file, PUNCH, offset, length) == 0
+        }
+}
+
 /// # Safety
 /// The path must be a valid C string.
 unsafe fn path_of(path: *const c_char) -> PathBuf {
@@ -254,8 +269,10 @@ unsafe extern "C" fn pwrite64(
     length: size_t,
     offset: i64,
 ) -> ssize_t {
+    // SAFETY: The caller passes a valid buffer of this length.
+    let content = unsafe { std::slice::from_raw_parts(bytes.cast::<u8>(), length) };
     match before_write(file, offset, length as u64) {
-        Ok(()) if is_dropped(file) => length as ssize_t,
+        Ok(()) if is_dropped(file) || write_as_hole(file, offset, content) => length as ssize_t,
         // SAFETY: The caller upholds the contract.
         Ok(()) => unsafe { real::pwrite64(file, bytes, length, offset) },
         Err(error) => fail(error) as ssize_t,

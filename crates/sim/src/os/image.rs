@@ -33,7 +33,7 @@ impl Image {
             let save = |path: std::path::PathBuf| {
                 let bytes = fs::read(&path)?;
                 let pieces = (0..).step_by(PIECE).zip(bytes.chunks(PIECE));
-                let pieces = pieces.filter(|(_, piece)| piece.iter().any(|byte| *byte != 0));
+                let pieces = pieces.filter(|(_, piece)| !disk::is_zero(piece));
                 let path = path.strip_prefix(&disk.root).map_err(io::Error::other)?;
                 Ok(SparseFile {
                     path: path.display().to_string(),
