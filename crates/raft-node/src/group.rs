@@ -117,7 +117,7 @@ impl Group {
         let (readers, waiting) = mpsc::unbounded_channel();
         let (publisher, leadership) = watch::channel(Leadership::default());
         let me = *raft.node_id();
-        let durable = AtomicU64::new(adapter.applied().index().0);
+        let durable = AtomicU64::new(adapter.flushed().index().0);
         let proposals = Semaphore::new((config.proposal_bytes / PROPOSAL_UNIT).max(1));
         let group = Self(Arc::new(Inner {
             id,

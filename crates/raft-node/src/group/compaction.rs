@@ -115,6 +115,9 @@ impl Group {
     async fn purge_behind(&self, durable: LogIndex) -> Result<(), ProposeError> {
         let _one_at_a_time = self.0.compacting.lock().await;
         let stopped = |why: String| ProposeError::Stopped(why);
+        // `durable` is the result of a flush. The log has the only copy of all later entries.
+        let flushed = self.0.adapter.flushed().index();
+        assert!(durable <= flushed, "a purge up to {durable}, but only {flushed} is on disk");
         if durable.0 == 0 {
             return Ok(());
         }

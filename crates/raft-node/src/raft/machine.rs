@@ -131,6 +131,11 @@ impl MachineAdapter {
         self.shared.applied.lock().clone()
     }
 
+    /// Returns the progress that is on disk. After a start, this excludes the replayed entries.
+    pub(crate) fn flushed(&self) -> Progress {
+        self.shared.marked.lock().clone()
+    }
+
     /// Makes all applied entries durable and returns the index of the last one, up to which the log
     /// may be purged. Blocks the calling thread.
     pub(crate) fn flush(&self) -> Result<LogIndex, StorageFault> {
@@ -291,7 +296,7 @@ impl RaftStateMachine<TypeConfig> for MachineAdapter {
         &mut self,
     ) -> io::Result<Option<SnapshotOf<TypeConfig, SnapshotData>>> {
         if !self.shared.running.load(Ordering::Relaxed) {
-            let progress = self.applied();
+            let progress = self.flushed();
             return progress.applied.map(|_| snapshot(&progress, SnapshotData::Mark)).transpose();
         }
         let machine = Arc::clone(&self.shared.machine);
@@ -312,7 +317,7 @@ impl RaftSnapshotBuilder<TypeConfig> for MachineAdapter {
             let adapter = self.clone();
             blocking(move || adapter.flush()).await?;
         }
-        let progress = self.shared.marked.lock().clone();
+        let progress = self.flushed();
         self.shared.given.store(progress.index().0, Ordering::Relaxed);
         snapshot(&progress, SnapshotData::Mark)
     }

@@ -69,8 +69,16 @@ async fn after_a_crash_without_a_flush_the_log_is_replayed() {
     copy_as_after_a_crash(dir.path(), copy.path());
     member.stop().await;
 
-    let again = alone(copy.path()).await;
+    let mut config = quick(copy.path());
+    config.compaction.flush_every = Duration::from_secs(3600);
+    let again = Member::start(config, 1, nobody()).await;
     again.group.read_barrier(soon()).await.expect("leads again");
+    let status = again.group.status();
+    assert_eq!(
+        (status.durable, status.snapshot),
+        (LogIndex(0), LogIndex(0)),
+        "replayed entries are only in memory, so the log must keep them"
+    );
     assert_eq!((again.count("hit"), again.word("last").as_deref()), (200, Some("199")));
     let answer =
         again.group.propose(request(7), b"hit+".to_vec(), soon()).await.expect("answered").answer;
