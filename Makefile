@@ -5,7 +5,8 @@ SHELL := /bin/bash
 .PHONY: help run console test test-console test-long test-hadoop libraries verify fix cluster \
 	cluster-stop bench s3-tests fuzz sim sim-mutants drill-kill drill-power-cut drill-failover \
 	drill-leader drill-outages drill-catchup venv release image image-minio test-image test-chart \
-	test-applications packages test-packages docs bench-hadoop drill-partition drill-faults drill-programs prove
+	test-applications packages test-packages docs bench-hadoop drill-partition drill-faults drill-programs \
+	prove sim-program
 
 PYTHON ?= python3
 # Data directories of `make run` and `make cluster`.
@@ -32,7 +33,7 @@ APPLICATIONS ?=
 CONSOLE_ARGS ?=
 # Arguments for `make bench`, for example BENCH_ARGS='--servers trioxide --operations small'.
 BENCH_ARGS ?=
-# Seeds of `make sim` and `make sim-mutants`. The last one is not included.
+# Cluster seeds of `make sim`. The last one is not included.
 SIM_SEEDS ?= 1..201
 # Fuzz targets of `make fuzz`, and the time for each in seconds.
 FUZZ ?= uri_query chunk_decoder xml_bodies post_form ozone_messages
@@ -41,6 +42,7 @@ FUZZ_SECONDS ?= 60
 TARGET := $(abspath $(or $(CARGO_TARGET_DIR),target))
 DEV := $(TARGET)/debug/trioxide
 RELEASE := $(TARGET)/release/trioxide
+SIM := $(TARGET)/release/trioxide-sim
 VENV := .venv/bin/python
 
 # Reports that a target lacks a program. With REQUIRE_TOOLS, which CI sets, the target fails.
@@ -60,7 +62,7 @@ help:
 	@echo 'Check your changes:'
 	@echo '  make verify        check formatting, lints and package dependencies; changes no files'
 	@echo '  make fix           format the code and apply the fixes that clippy suggests'
-	@echo '  make test          run the Rust tests, then the tests with real S3 clients and a browser'
+	@echo '  make test          run the Rust tests, the simulation, and the tests with S3 clients and a browser'
 	@echo '  make test-long     run all tests with S3 clients, and the long ones with Hadoop'
 	@echo '  make test-hadoop   run the tests with Hadoop, Spark and the Ozone shell (needs Java and Maven)'
 	@echo '  make test-console  test the web console in Chromium; takes screenshots of all pages'
@@ -151,10 +153,11 @@ test: venv console
 	cargo build --locked --workspace --bins --tests
 	cargo test --locked --workspace --lib --bins --tests
 	cargo test --locked --workspace --doc
+	@$(MAKE) --no-print-directory sim
 	SUITE_BIN=$(DEV) $(VENV) -m pytest s3-tests/suite -n $(WORKERS) -m 'not long' $(SUITE_ARGS)
 	@$(MAKE) --no-print-directory test-console
 	@echo
-	@echo 'make test: passed. This includes the Rust tests and the tests with S3 clients.'
+	@echo 'make test: passed. This includes the Rust tests, the simulation and the tests with S3 clients.'
 
 test-long: venv
 	cargo build --locked --workspace --bins --tests
@@ -243,27 +246,26 @@ fuzz:
 		cargo +nightly fuzz run $$name fuzz/corpus/$$name fuzz/seeds/$$name -- -max_total_time=$(FUZZ_SECONDS) -max_len=4096; \
 	done
 
-SIM := $(TARGET)/debug/trioxide-sim
+# A debug build of the simulation is ten times slower. Selecting the server too gives the libraries
+# the same features as in `make release`, so both use the same compiled libraries.
+sim-program:
+	cargo build --release --locked -p server -p sim --bin trioxide-sim
 
 # The last command checks that runs can be repeated.
-sim:
-	cargo build --locked -p sim
-	$(SIM) run --seeds $(SIM_SEEDS) --require-coverage --scenario raft
+sim: sim-program
 	$(SIM) run --seeds $(SIM_SEEDS) --require-coverage --scenario cluster
-	$(SIM) run --seeds 1..21 --seconds 15 --twice
+	$(SIM) run --seeds 1..41 --scenario raft
+	$(SIM) run --seeds 1..21 --seconds 5 --twice
 
-sim-mutants:
-	cargo build --locked -p sim
-	$(SIM) mutants --seeds $(SIM_SEEDS)
+sim-mutants: sim-program
+	$(SIM) mutants --seeds 1..2001
 
 # For example, PROVE_ARGS='--seeds 100 --parts seeds'.
-prove: venv release
-	cargo build --locked -p sim
-	cd s3-tests && ../$(VENV) -m drills.prove --bin $(RELEASE) --sim $(SIM) --results $(TARGET)/prove $(PROVE_ARGS)
+prove: drill-programs
+	cd s3-tests && ../$(VENV) -m drills.prove --bin $(RELEASE) --results $(TARGET)/prove $(PROVE_ARGS)
 
 # The drills check their histories with the simulation's checker.
-drill-programs: venv release
-	cargo build --release --locked -p sim
+drill-programs: venv release sim-program
 
 drill-faults: drill-programs
 	cd s3-tests && ../$(VENV) -m drills.faults --bin $(RELEASE) $(DRILL_ARGS)

@@ -7,12 +7,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use metrics::{Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit};
 use parking_lot::Mutex;
 
+pub(crate) const DAMAGED_BLOCKS: &str = "datanode_blocks_found_damaged";
+
 /// Production metrics that count repairs and cleanups.
 const RECOVERY: &[&str] = &[
     "datanode_ballasts_released",
     "datanode_blocks_deleted",
     "datanode_blocks_fetched",
-    "datanode_blocks_found_damaged",
+    DAMAGED_BLOCKS,
     "datanode_containers_fetched",
     "datanode_disk_failures",
     "om_sessions_expired_total",

@@ -117,8 +117,7 @@ fn save_disks(file: &Path) -> ExitCode {
 
 /// Runs `main` as the first thread of a simulation. It gets a directory for the simulated disks.
 fn in_simulation<T>(seed: u64, main: impl AsyncFnOnce(&Path) -> T) -> T {
-    // Messages contain this path, so its length must be the same in each run.
-    let dir = PathBuf::from(format!("/dev/shm/trioxide-sim-{:010}", std::process::id()));
+    let dir = runner::disks_of(std::process::id());
     let result = os::run(seed, || {
         let built = tokio::runtime::Builder::new_current_thread().enable_time().build();
         let runtime = built.unwrap_or_else(|error| panic!("cannot create the runtime: {error}"));

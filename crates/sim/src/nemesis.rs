@@ -17,6 +17,7 @@ pub(crate) enum Fault {
     PowerCut,
     PowerCutOfAll,
     Freeze,
+    Pause,
     Isolation,
     OneWayPartition,
     LossyNetwork,
@@ -52,7 +53,7 @@ impl Fault {
         self.damages_blocks() || matches!(self, Self::Wipe | Self::LogRot | Self::RemoveMember)
     }
 
-    fn damages_blocks(self) -> bool {
+    pub(crate) fn damages_blocks(self) -> bool {
         matches!(
             self,
             Self::BitRot
@@ -176,7 +177,7 @@ impl Nemesis {
                 // A member asks for admission when it starts.
                 self.end_later(millis(100..5000), End::Restart(at));
             }
-            Fault::Freeze | Fault::ClockJump | Fault::KillAtStep => {
+            Fault::Freeze | Fault::Pause | Fault::ClockJump | Fault::KillAtStep => {
                 self.disturb(cluster, at, fault)
             }
             Fault::Isolation
@@ -209,6 +210,7 @@ impl Nemesis {
         let Some(process) = &cluster.machines[at].process else { return };
         match fault {
             Fault::Freeze => os::freeze(process.pid, millis(50..8000)),
+            Fault::Pause => os::pause(process.pid, millis(50..8000)),
             Fault::KillAtStep => os::kill_after(process.pid, os::below(300)),
             _ => {
                 let hour = 3_600_000;

@@ -250,11 +250,13 @@ impl Caller for Remote {
             return Err(CallFault::NotApplied(NotApplied::Unavailable(why)));
         };
         let (reply, replied) = oneshot::channel();
-        let cx = CallContext { peer: self.peer.clone(), ..cx };
-        let pid = host.pid;
+        // Each process has its own monotonic clock, so a call carries the time that is left.
+        let left = deadline.saturating_duration_since(Instant::now());
+        let (pid, peer) = (host.pid, self.peer.clone());
         // The other process handles the call even if the caller gives up.
         host.runtime.spawn(async move {
             tokio::time::sleep(delay).await;
+            let cx = CallContext { peer, deadline: Instant::now() + left, ..cx };
             let outcome = service.handle(method.method, cx, request).await;
             if os::is_alive(pid) {
                 let _ = reply.send(outcome);

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::path::PathBuf;
 use std::process::{Command, ExitCode, Stdio};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -69,6 +70,8 @@ struct Summary {
     failed: BTreeMap<u64, String>,
     coverage: BTreeMap<String, (u64, u64)>,
     operations: u64,
+    /// Simulated time in seconds.
+    simulated: f64,
     seeds: u64,
 }
 
@@ -77,9 +80,12 @@ impl Summary {
     fn add(&mut self, line: &str) {
         self.seeds += 1;
         for (name, value) in line.split(' ').filter_map(|part| part.split_once('=')) {
+            if name == "simulated" {
+                self.simulated += value.trim_end_matches('s').parse::<f64>().unwrap_or_default();
+            }
             let Ok(value) = value.parse::<u64>() else { continue };
             match name {
-                "seed" | "violations" => {}
+                "seed" | "violations" | "trace" => {}
                 "operations" => self.operations += value,
                 fault => {
                     let (seeds, total) = self.coverage.entry(fault.to_owned()).or_default();
@@ -95,18 +101,30 @@ fn name_of(value: &impl ValueEnum) -> String {
     value.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
 }
 
+/// Returns the directory for the simulated disks of a process. Messages contain this path, so its
+/// length must be the same in each run.
+pub(crate) fn disks_of(process: u32) -> PathBuf {
+    PathBuf::from(format!("/dev/shm/trioxide-sim-{process:010}"))
+}
+
 /// Runs one seed in a new process. Returns the last line of its output, or the whole output if it
 /// failed.
 fn run_one(options: &Options, seed: u64, plant: Option<Bug>) -> Result<String, String> {
     let program = std::env::current_exe().map_err(|error| error.to_string())?;
     let planted: Vec<String> =
         plant.iter().flat_map(|bug| ["--plant".to_owned(), name_of(bug)]).collect();
-    let output = Command::new(program)
+    let child = Command::new(program)
         .args(options.arguments(seed).split(' '))
         .args(planted)
         .stdin(Stdio::null())
-        .output()
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
         .map_err(|error| error.to_string())?;
+    let disks = disks_of(child.id());
+    let output = child.wait_with_output().map_err(|error| error.to_string())?;
+    // A simulation that has crashed leaves its disks behind.
+    let _ = std::fs::remove_dir_all(disks);
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     match text.lines().last() {
         Some(last) if output.status.success() => Ok(last.to_owned()),
@@ -145,11 +163,12 @@ pub(crate) fn run(run: &Run) -> ExitCode {
     });
     let summary = summary.into_inner().unwrap_or_else(|error| error.into_inner());
     println!(
-        "{} seeds passed and {} failed in {:.0} s, with {} operations",
+        "{} seeds passed and {} failed in {:.0} s, with {} operations in {:.0} simulated seconds",
         summary.seeds,
         summary.failed.len(),
         began.elapsed().as_secs_f64(),
-        summary.operations
+        summary.operations,
+        summary.simulated
     );
     for (fault, (seeds, total)) in &summary.coverage {
         println!("  {fault}: {total} times in {seeds} seeds");

@@ -31,6 +31,27 @@ pub(crate) trait Store: Send + Sync + 'static {
     async fn write(&self, key: u64, expected: Option<Value>, value: Value) -> Outcome;
 }
 
+/// Several connections to one store. Each operation uses a random one, so some of them still
+/// believe in an old leader.
+pub(crate) struct AnyOf<S>(pub(crate) Vec<S>);
+
+impl<S> AnyOf<S> {
+    fn choose(&self) -> &S {
+        &self.0[os::below(self.0.len() as u64) as usize]
+    }
+}
+
+#[async_trait]
+impl<S: Store> Store for AnyOf<S> {
+    async fn read(&self, key: u64) -> Outcome {
+        self.choose().read(key).await
+    }
+
+    async fn write(&self, key: u64, expected: Option<Value>, value: Value) -> Outcome {
+        self.choose().write(key, expected, value).await
+    }
+}
+
 /// Operations of all clients, each with its key.
 #[derive(Default)]
 pub(crate) struct History(Mutex<Vec<(u64, Operation)>>);

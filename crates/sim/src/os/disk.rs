@@ -259,12 +259,15 @@ impl Disk {
             if path.extension().is_none_or(|found| found != extension) {
                 continue;
             }
-            // Skip the zeros at the end, which are preallocated space.
-            let bytes = fs::read(&path)?;
-            let Some(last) = bytes.iter().rposition(|byte| *byte != 0) else { continue };
-            let at = random.below(last as u64 + 1);
-            let flipped = bytes[at as usize] ^ (1 << random.below(8));
-            OpenOptions::new().write(true).open(path)?.write_all_at(&[flipped], at)?;
+            let file = OpenOptions::new().read(true).write(true).open(path)?;
+            let (length, pages) = (file.metadata()?.len(), data_pages(&file, 0..u64::MAX)?);
+            let Some(&page) = pages.get(random.below(pages.len() as u64) as usize) else {
+                continue;
+            };
+            let mut bytes = page_at(&file, page, length)?;
+            let at = random.below(bytes.len() as u64) as usize;
+            bytes[at] ^= 1 << random.below(8);
+            file.write_all_at(&bytes, page * PAGE)?;
             self.stats.flipped_bits += 1;
         }
         Ok(())
@@ -307,7 +310,11 @@ impl Disk {
         let Some(tracked) = self.files.get_mut(&inode) else { return Ok(()) };
         let running = tracked.syncs.iter_mut().map(|sync| (sync.length, &mut sync.former));
         for (length, former) in running.chain([(tracked.synced_length, &mut tracked.former)]) {
-            for page in from / PAGE..end.min(length).div_ceil(PAGE) {
+            let pages = from / PAGE..end.min(length).div_ceil(PAGE);
+            // Only a truncation or a hole is this large, and neither changes an existing hole.
+            let is_huge = end - from > 64 << 20;
+            let pages = if is_huge { data_pages(&tracked.file, pages)? } else { pages.collect() };
+            for page in pages {
                 if let Entry::Vacant(entry) = former.entry(page) {
                     entry.insert(page_at(&tracked.file, page, length)?);
                 }
@@ -347,19 +354,20 @@ impl Disk {
 
     /// Records a failed sync. The changed pages are never written, but readers see the changes
     /// until a power failure.
-    pub(super) fn sync_failed(&mut self, inode: u64) {
+    pub(super) fn sync_failed(&mut self, inode: u64) -> io::Result<()> {
         self.stats.failed_syncs += 1;
         let length = self.length(inode);
         if let Some(tracked) = self.files.get_mut(&inode) {
             // Appended pages have never been stored, so the disk has zeros there.
             let appended = tracked.synced_length.div_ceil(PAGE)..length.div_ceil(PAGE);
-            let zeros =
-                appended.map(|page| (page, vec![0; PAGE.min(length - page * PAGE) as usize]));
+            let zeros = |page| (page, vec![0; PAGE.min(length - page * PAGE) as usize]);
+            let zeros = data_pages(&tracked.file, appended)?.into_iter().map(zeros);
             for (page, bytes) in std::mem::take(&mut tracked.former).into_iter().chain(zeros) {
                 tracked.failed.entry(page).or_insert(bytes);
             }
             tracked.synced_length = length;
         }
+        Ok(())
     }
 
     pub(super) fn drop_cached(&mut self, inode: u64, range: Range<u64>) -> io::Result<()> {
@@ -489,7 +497,8 @@ impl Disk {
                 continue;
             }
             // The file's new length is on the disk, but the data beyond the old length may not be.
-            for page in tracked.synced_length.div_ceil(PAGE)..length.div_ceil(PAGE) {
+            let appended = tracked.synced_length.div_ceil(PAGE)..length.div_ceil(PAGE);
+            for page in data_pages(&tracked.file, appended)? {
                 if random.one_in(2) {
                     let zeros = vec![0; PAGE.min(length - page * PAGE) as usize];
                     tracked.file.write_all_at(&zeros, page * PAGE)?;
@@ -542,20 +551,36 @@ pub(super) fn is_zero(bytes: &[u8]) -> bool {
     bytes.chunks(PAGE as usize).all(|page| *page == [0; PAGE as usize][..page.len()])
 }
 
+/// Returns the parts of a file that are not holes. A container file can have a hole of 64 GiB.
+fn data_ranges(file: &File) -> io::Result<Vec<Range<u64>>> {
+    let (mut ranges, mut end) = (Vec::new(), 0);
+    loop {
+        let start = match seek(file, SeekFrom::Data(end)) {
+            Err(Errno::NXIO) => return Ok(ranges),
+            start => start?,
+        };
+        end = seek(file, SeekFrom::Hole(start))?;
+        ranges.push(start..end);
+    }
+}
+
+/// Returns those of the pages that are not holes.
+fn data_pages(file: &File, pages: Range<u64>) -> io::Result<Vec<u64>> {
+    let ranges = data_ranges(file)?.into_iter();
+    let within = |data: Range<u64>| {
+        pages.start.max(data.start / PAGE)..pages.end.min(data.end.div_ceil(PAGE))
+    };
+    Ok(ranges.flat_map(within).collect())
+}
+
 /// Copies a file without filling its holes.
 fn copy_sparse(from: &File, to: &File) -> io::Result<()> {
     to.set_len(from.metadata()?.len())?;
-    let mut end = 0;
-    loop {
-        let start = match seek(from, SeekFrom::Data(end)) {
-            Err(Errno::NXIO) => return Ok(()),
-            start => start?,
-        };
-        end = seek(from, SeekFrom::Hole(start))?;
+    data_ranges(from)?.into_iter().try_for_each(|Range { start, end }| {
         let mut bytes = vec![0; (end - start) as usize];
         from.read_exact_at(&mut bytes, start)?;
-        to.write_all_at(&bytes, start)?;
-    }
+        to.write_all_at(&bytes, start)
+    })
 }
 
 /// Returns the contents of a directory, in the same order on every machine.

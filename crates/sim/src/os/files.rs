@@ -122,7 +122,7 @@ impl Place {
             disk.end_sync(self.inode, id, !is_skipped && !fails);
             if fails {
                 disk.faults.fail_syncs -= 1;
-                disk.sync_failed(self.inode);
+                outcome(disk.sync_failed(self.inode))?;
                 return if Bug::IgnoredSyncError.is_planted() { Ok(()) } else { Err(libc::EIO) };
             }
             if self.is_folder && !is_skipped {

@@ -122,7 +122,10 @@ unsafe fn futex(
     let until = (time != 0).then(|| {
         // SAFETY: The pointer is valid if it is not null.
         let span = nanos(unsafe { &*(time as *const timespec) });
-        if is_relative { with(|state| state.now).saturating_add(span) } else { span }
+        with(|state| {
+            let start = if is_relative { 0 } else { state.monotonic(me) };
+            state.now.saturating_add(span.saturating_sub(start))
+        })
     });
     if scheduler::futex_wait(me, address as usize, until) {
         return 0;
@@ -150,7 +153,7 @@ unsafe extern "C" fn clock_gettime(clock: c_int, time: *mut timespec) -> c_int {
             libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE => {
                 state.now as i64 + EPOCH + state.process(pid).clock_shift
             }
-            _ => state.now as i64,
+            _ => state.monotonic(me) as i64,
         }
     });
     // SAFETY: The caller passes a valid pointer.
@@ -187,7 +190,7 @@ unsafe extern "C" fn clock_nanosleep(
     // SAFETY: The caller passes a valid pointer.
     let span = nanos(unsafe { &*span });
     let is_absolute = flags & libc::TIMER_ABSTIME != 0;
-    let now = with(|state| state.now);
+    let now = with(|state| state.monotonic(me));
     scheduler::sleep(me, if is_absolute { span.saturating_sub(now) } else { span });
     0
 }

@@ -89,11 +89,7 @@ pub(crate) fn start_process(disk: Option<DiskId>, main: impl FnOnce() + Send + '
 /// Kills a process. Its threads run until they notice, but they can no longer change anything:
 /// their disk operations fail, and the network drops their messages.
 pub(crate) fn kill(pid: Pid) {
-    scheduler::with(|state| {
-        let process = state.process(pid);
-        process.is_alive = false;
-        process.frozen_until = 0;
-    });
+    scheduler::with(|state| state.process(pid).is_alive = false);
 }
 
 /// Kills a process after it has waited or written a file this many more times.
@@ -123,12 +119,17 @@ pub(crate) fn machine_name() -> String {
     if is_alive(pid) { name } else { format!("[{name}]") }
 }
 
-/// Pauses all threads of a process for `span`, as if its virtual machine had been paused.
+/// Stops all threads of a process for `span`, as SIGSTOP does. Its clocks keep running.
 pub(crate) fn freeze(pid: Pid, span: Duration) {
     scheduler::with(|state| {
-        let until = state.now + nanos(span);
-        state.process(pid).frozen_until = until;
+        let (now, process) = (state.now, state.process(pid));
+        process.frozen_until = process.frozen_until.max(now + nanos(span));
     });
+}
+
+/// Pauses the virtual machine of a process for `span`. Its monotonic clock does not notice.
+pub(crate) fn pause(pid: Pid, span: Duration) {
+    scheduler::with(|state| state.pause(pid, nanos(span)));
 }
 
 /// Shifts the wall clock of a process. Its monotonic clock does not change.

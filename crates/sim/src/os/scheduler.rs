@@ -33,6 +33,8 @@ pub(super) struct Process {
     pub(super) disk: Option<DiskId>,
     pub(super) is_alive: bool,
     pub(super) frozen_until: u64,
+    /// Nanoseconds for which the process's monotonic clock has stood still.
+    pub(super) paused: u64,
     /// Offset of the process's wall clock from the correct time, in nanoseconds.
     pub(super) clock_shift: i64,
     /// Number of waits and file writes after which the process dies. `None` means no limit.
@@ -163,6 +165,7 @@ impl State {
             disk,
             is_alive: true,
             frozen_until: 0,
+            paused: 0,
             clock_shift: 0,
             steps_left: None,
         });
@@ -175,6 +178,29 @@ impl State {
 
     pub(super) fn process_of(&self, thread: ThreadId) -> Pid {
         self.threads[thread.0].process
+    }
+
+    /// Returns the time on the monotonic clock of a thread.
+    pub(super) fn monotonic(&self, thread: ThreadId) -> u64 {
+        self.now - self.processes[self.process_of(thread).0].paused
+    }
+
+    /// Stops a process and its monotonic clock, which delays all of its timeouts. Does nothing if
+    /// the process is already stopped.
+    pub(super) fn pause(&mut self, pid: Pid, span: u64) {
+        let (now, process) = (self.now, self.process(pid));
+        if process.frozen_until > now {
+            return;
+        }
+        process.frozen_until = now + span;
+        process.paused += span;
+        for thread in self.threads.iter_mut().filter(|thread| thread.process == pid) {
+            if let Doing::Sleeping { until } | Doing::Futex { until: Some(until), .. } =
+                &mut thread.doing
+            {
+                *until = until.saturating_add(span);
+            }
+        }
     }
 
     /// Counts a step of this thread towards [`Process::steps_left`].

@@ -15,7 +15,7 @@ use super::inspector::Inspector;
 use super::upgrade::SavedDisks;
 use super::{Plan, Report, coverage, group, watch_panics};
 use crate::cluster::{Cluster, Machine, Violations};
-use crate::counters::count;
+use crate::counters::{self, count};
 use crate::nemesis::{Fault, Nemesis};
 use crate::network::Network;
 use crate::os::{self, Power};
@@ -158,6 +158,12 @@ pub(crate) async fn run(dir: &Path, plan: &Plan) -> Report {
     if let Err(violation) = phases.await {
         cluster.violations.add(violation);
         inspector.log_state().await;
+    }
+    // Repairs can hide a bug that damages one replica.
+    if !nemesis.counts.keys().any(|fault| fault.damages_blocks())
+        && counters::all().get(counters::DAMAGED_BLOCKS).is_some_and(|count| *count > 0)
+    {
+        cluster.violations.add("a block is damaged, although no disk returned bad data".to_owned());
     }
     client.history.violations().into_iter().for_each(|what| cluster.violations.add(what));
     let report = Report {

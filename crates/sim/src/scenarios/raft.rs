@@ -11,14 +11,14 @@ use super::{Plan, Report, Violations};
 use crate::network::Network;
 use crate::os;
 use crate::roles::registers::{RegistersClient, RegistersRole};
-use crate::workload::Store;
+use crate::workload::AnyOf;
 
 pub(crate) async fn run(dir: &Path, plan: &Plan) -> Report {
     let (network, violations) = (Network::default(), Violations::default());
     let members = if os::below(4) == 0 { 5 } else { 3 };
     let group = GroupUnderTest::new("member", members, dir, &network, &RegistersRole);
     let connector = network.connect(&Endpoint("client:1".to_owned()), PeerRole::Gateway);
-    let leader = LeaderCaller::new(&*connector, &group.endpoints);
-    let store: Arc<dyn Store> = Arc::new(RegistersClient(Arc::new(leader)));
+    let client = |_| RegistersClient(Arc::new(LeaderCaller::new(&*connector, &group.endpoints)));
+    let store = Arc::new(AnyOf((0..1 + os::below(16)).map(client).collect()));
     group::test(group, network, violations, store, plan).await
 }
