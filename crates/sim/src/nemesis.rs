@@ -210,7 +210,13 @@ impl Nemesis {
         let Some(process) = &cluster.machines[at].process else { return };
         match fault {
             Fault::Freeze => os::freeze(process.pid, millis(50..8000)),
-            Fault::Pause => os::pause(process.pid, millis(50..8000)),
+            Fault::Pause => {
+                os::pause(process.pid, millis(50..8000));
+                // A virtual machine that has moved may reach its clients before its peers.
+                if os::below(2) == 0 {
+                    self.change_links(cluster, at, Fault::Isolation);
+                }
+            }
             Fault::KillAtStep => os::kill_after(process.pid, os::below(300)),
             _ => {
                 let hour = 3_600_000;

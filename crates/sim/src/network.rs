@@ -223,6 +223,16 @@ async fn silence(deadline: Instant) {
     tokio::time::sleep_until((Instant::now() + SILENCE).min(deadline).into()).await;
 }
 
+/// Resolves when a caller would notice that a process has been stopped.
+async fn stops_answering(pid: Pid) {
+    loop {
+        tokio::time::sleep(SILENCE).await;
+        if os::is_stopped(pid) {
+            return;
+        }
+    }
+}
+
 #[async_trait]
 impl Caller for Remote {
     async fn call(
@@ -265,6 +275,7 @@ impl Caller for Remote {
         let outcome = tokio::select! {
             outcome = replied => outcome,
             () = host.connections.started() => return unknown("the connection ended"),
+            () = stops_answering(pid) => return unknown("no response to pings"),
             () = tokio::time::sleep_until(deadline.into()) => return unknown("no response in time"),
         };
         match (outcome, self.network.delay(&self.to, &self.me)) {

@@ -166,6 +166,13 @@ fn is_dropped(file: c_int) -> bool {
     })
 }
 
+/// Returns whether a planted bug ignores this error of a write.
+fn is_ignored(file: c_int, error: c_int) -> bool {
+    Bug::SkippedWhenFull.is_planted()
+        && error == libc::ENOSPC
+        && has_extension(file, disk::CONTAINER)
+}
+
 /// Stores many zeros as a hole, and returns whether it did. This only saves time: the log fills its
 /// segments with zeros, and a short run uses a small part of them.
 fn write_as_hole(file: c_int, offset: i64, content: &[u8]) -> bool {
@@ -275,6 +282,7 @@ unsafe extern "C" fn pwrite64(
         Ok(()) if is_dropped(file) || write_as_hole(file, offset, content) => length as ssize_t,
         // SAFETY: The caller upholds the contract.
         Ok(()) => unsafe { real::pwrite64(file, bytes, length, offset) },
+        Err(error) if is_ignored(file, error) => length as ssize_t,
         Err(error) => fail(error) as ssize_t,
     }
 }
@@ -392,7 +400,7 @@ unsafe extern "C" fn pwritev64(
         Ok(()) if is_dropped(file) => length as ssize_t,
         // SAFETY: The caller upholds the contract.
         Ok(()) => unsafe { real::pwritev64(file, slices, count, offset) },
-        Err(libc::ENOSPC) if Bug::SkippedWhenFull.is_planted() => length as ssize_t,
+        Err(error) if is_ignored(file, error) => length as ssize_t,
         Err(error) => fail(error) as ssize_t,
     }
 }

@@ -106,6 +106,11 @@ pub(crate) fn is_alive(pid: Pid) -> bool {
     scheduler::with(|state| state.process(pid).is_alive)
 }
 
+/// Returns whether a process is frozen or paused.
+pub(crate) fn is_stopped(pid: Pid) -> bool {
+    scheduler::with(|state| state.process(pid).frozen_until > state.now)
+}
+
 /// Process of the calling thread, or `None` outside of the simulation.
 pub(crate) fn current() -> Option<Pid> {
     scheduler::current_thread().map(|thread| scheduler::with(|state| state.process_of(thread)))
