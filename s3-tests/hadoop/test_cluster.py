@@ -122,15 +122,29 @@ def test_commands_succeed_while_the_leader_dies(cluster, client, bucket, tmp_pat
     cluster.start(leader).wait_ready(leader)
 
 
-def test_commands_wait_until_the_om_is_back(cluster, client, bucket):
+def test_commands_try_each_gateway_and_wait_until_the_om_is_back(cluster, client, bucket):
+    def refusals():
+        for gateway in cluster.names("gateway"):
+            text = http_get(cluster.admin_url(gateway) + "/metrics")[1].decode()
+            pattern = r'^gateway_ozone_requests_total\{.*"SCM_IN_SAFE_MODE".*\} (\d+)'
+            yield sum(map(int, re.findall(pattern, text, re.MULTILINE)))
+
+    before = list(refusals())
     members = cluster.names("om")
     client.hdfs("-mkdir", f"{bucket}/old")
     cluster.kill(*members)
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         moved = pool.submit(client.hdfs, "-mv", f"{bucket}/old", f"{bucket}/new")
         # A gateway waits for the OM for 15 seconds before it responds.
-        concurrent.futures.wait([moved], timeout=25)
-        cluster.start(*members).wait_ready(*members)
+        try:
+            wait_until(
+                lambda: all(now > then for now, then in zip(refusals(), before)),
+                90,
+                "the client has tried both gateways",
+                1,
+            )
+        finally:
+            cluster.start(*members).wait_ready(*members)
         moved.result()
     assert client.hdfs("-ls", "-C", bucket).lines == [f"{bucket}/new"]
 

@@ -316,7 +316,12 @@ async fn answer(
     }
     let respond = |outcome: Result<om::Response, String>| match outcome {
         Ok(response) => success(id, &call.client_id, &response),
-        Err(message) => refuse(Exception::LeaderNotReady, &message),
+        // Only this gateway can close its open files, so their writer must wait here. Other clients
+        // try the next gateway, in case this one is cut off from the OM.
+        Err(message) if front.files.has_writer(&caller.access_key) => {
+            refuse(Exception::LeaderNotReady, &message)
+        }
+        Err(message) => refuse(Exception::Other, &message),
     };
     if let Some(refusal) = refusal {
         let om::CommandNumber { command } =

@@ -135,6 +135,10 @@ pub(super) enum WriteError {
 }
 
 impl OpenFiles {
+    pub(super) fn has_writer(&self, access_key: &AccessKeyId) -> bool {
+        self.open.lock().values().any(|file| file.writer == *access_key)
+    }
+
     pub(super) fn get(&self, session: u64) -> Option<Arc<OpenFile>> {
         let file = self.open.lock().get(&session).cloned()?;
         *file.used.lock() = Instant::now();
