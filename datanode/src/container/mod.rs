@@ -180,6 +180,8 @@ impl Container {
     fn recover(self: &Arc<Self>, from: u64) -> Result<(), DiskError> {
         let mut replay = Replay::default();
         let file = self.file()?;
+        runtime::drop_cached_pages(&file)
+            .map_err(|error| self.disk.fail(format!("syncing a container file: {error}")))?;
         let tail = scan(&file, self.salt, from, Trust::Nothing, &mut replay)
             .map_err(|error| self.disk.fails("scanning a container file", &error))?;
         let found = replay.tail();

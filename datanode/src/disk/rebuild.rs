@@ -79,6 +79,8 @@ pub(super) fn rebuild(root: &Path) -> Result<Rebuilt, StartError> {
         // were synced.
         let mut furthest: BTreeMap<PipelineId, ProgressBody> = BTreeMap::new();
         for path in &paths {
+            let dropped = fs::File::open(path).and_then(|file| runtime::drop_cached_pages(&file));
+            dropped.map_err(io_error("syncing", path))?;
             let progress = scan::last_progress(path).map_err(io_error("reading", path))?;
             if let Some(progress) = progress
                 && furthest.get(&progress.pipeline).is_none_or(|known| known.index < progress.index)
