@@ -35,7 +35,7 @@ impl Reconcile for BlockDeletion {
         let plan = self.plan()?;
         let finished = plan.finished.len();
         if finished > 0 {
-            scm.log().carry_out(FinishDeletions { transactions: plan.finished }).await?;
+            scm.log().carry_out(FinishDeletions::new(plan.finished)).await?;
             metrics::counter!("scm_deletions_finished_total").increment(finished as u64);
         }
         // Continue immediately only if this pass made progress. If all deletions are waiting for

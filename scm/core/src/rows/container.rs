@@ -1,5 +1,7 @@
 //! Containers: the unit in which blocks are closed, replicated and repaired.
 
+use std::collections::BTreeMap;
+
 use minicbor::{Decode, Encode};
 use tables::{ReadTables, StorageFault, Table, Visit, WriteTables};
 use types::{ContainerId, DatanodeId, PipelineId, Replication};
@@ -62,17 +64,16 @@ pub struct ContainerRow {
     pub deletions: Option<DeletionHistory>,
 }
 
-/// Datanodes that have and have not carried out the finished deletions in a container. A deletion
-/// does not wait for a dead datanode whose replica has been replaced, so that replica still has
-/// the blocks if the datanode returns.
+/// Record of the finished deletions in a container. A deletion does not wait for a dead datanode
+/// whose replica has been replaced, so that replica still has the blocks if the datanode returns.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct DeletionHistory {
     /// Datanodes that carried out the last deletion.
     #[n(0)]
-    pub took_part: Vec<DatanodeId>,
-    /// Datanodes that once had a replica, and have missed a deletion since.
+    pub acknowledged_by: Vec<DatanodeId>,
+    /// Former holders that have missed a deletion, each with the datanodes that carried it out.
     #[n(1)]
-    pub missed: Vec<DatanodeId>,
+    pub missed: BTreeMap<DatanodeId, Vec<DatanodeId>>,
 }
 
 impl ContainerPhase {
@@ -104,25 +105,23 @@ impl ContainerRow {
     /// Records that a deletion is finished, and which datanodes have carried it out.
     pub(crate) fn finish_deletion(&mut self, done: Vec<DatanodeId>) {
         let (before, mut missed) = match self.deletions.take() {
-            Some(DeletionHistory { took_part, missed }) => (took_part, missed),
-            None => (self.members.clone(), Vec::new()),
+            Some(DeletionHistory { acknowledged_by, missed }) => (acknowledged_by, missed),
+            None => (self.members.clone(), BTreeMap::new()),
         };
-        missed.extend(before.into_iter().filter(|datanode| !done.contains(datanode)));
-        missed.sort_unstable();
-        missed.dedup();
-        self.deletions = Some(DeletionHistory { took_part: done, missed });
+        let absent = before.into_iter().filter(|datanode| !done.contains(datanode));
+        missed.extend(absent.map(|datanode| (datanode, done.clone())));
+        self.deletions = Some(DeletionHistory { acknowledged_by: done, missed });
     }
 
-    /// Whether this datanode is known to have missed a deletion.
-    pub fn has_missed_deletion(&self, datanode: DatanodeId) -> bool {
-        self.deletions.as_ref().is_some_and(|history| history.missed.contains(&datanode))
-    }
-
-    /// Whether a replica on this datanode may still have deleted blocks. This includes a copy that
-    /// was made after the last deletion, because the SCM does not record when it was made.
-    pub fn may_have_missed_deletion(&self, datanode: DatanodeId) -> bool {
-        self.has_missed_deletion(datanode)
-            || self.deletions.as_ref().is_some_and(|history| !history.took_part.contains(&datanode))
+    /// Returns the datanodes that carried out a deletion in which `datanode` did not take part.
+    /// Its replica may also be a copy that was made after that deletion.
+    pub fn deleted_without(&self, datanode: DatanodeId) -> &[DatanodeId] {
+        let Some(DeletionHistory { acknowledged_by, missed }) = &self.deletions else { return &[] };
+        match missed.get(&datanode) {
+            Some(others) => others,
+            None if acknowledged_by.contains(&datanode) => &[],
+            None => acknowledged_by,
+        }
     }
 
     /// Whether the container is open or closing.

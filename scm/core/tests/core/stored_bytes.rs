@@ -59,7 +59,7 @@ fn commands() -> Vec<Command> {
             acknowledgements: vec![Acknowledgement { datanode, transactions: vec![1, 2] }],
         }
         .into(),
-        FinishDeletions { transactions: vec![1] }.into(),
+        FinishDeletions { transactions: vec![1], records_history: None }.into(),
         SkipIds::new(1).into(),
         AdoptContainers {
             replication: Replication::One,

@@ -198,7 +198,7 @@ fn with_outdated_replica() -> (World, ContainerId) {
     world.hold(4, container, ReplicaPhase::Closed, 7);
     world.delete_block(container, 1);
     world.acknowledge(1, &[1, 3, 4]);
-    FinishDeletions { transactions: vec![1] }.apply(&mut world.tables).expect("applies");
+    FinishDeletions::new(vec![1]).apply(&mut world.tables).expect("applies");
     let current = *world.view.replica(container, DatanodeId(1)).expect("a replica");
     world.set(2, container, Replica { blocks: current.blocks + 1, ..current });
     (world, container)
@@ -214,11 +214,22 @@ fn a_replica_that_missed_a_deletion_is_removed_although_it_has_the_most_blocks()
 fn a_replica_that_missed_a_deletion_is_kept_until_it_has_been_replaced() {
     let (mut world, container) = with_outdated_replica();
     world.pass_time_without(&[4], DEAD_AFTER);
-    assert_eq!(begun(&world), [(5, Repair::Copy)]);
+    let mut underway = PendingRepairs::default();
+    assert_eq!(plan(&world, &mut underway).begun, [], "a deletion may be on its way");
+    world.pass_time_without(&[4], POLICY.give_up_after);
+    assert_eq!(plan(&world, &mut underway).begun, [(container, DatanodeId(5), Repair::Copy)]);
     let sources = sources(container, &world.container(container), &world.view, &world.nodes());
     assert_eq!(sources.last(), Some(&DatanodeId(2)));
     world.hold(5, container, ReplicaPhase::Closed, 7);
     assert_eq!(begun(&world), [(2, Repair::Delete)]);
+}
+
+#[test]
+fn a_single_replica_with_fewer_blocks_does_not_make_another_one_outdated() {
+    let (mut world, container) = with_outdated_replica();
+    world.pass_time_without(&[3, 4], DEAD_AFTER);
+    let sources = sources(container, &world.container(container), &world.view, &world.nodes());
+    assert_eq!(sources, [DatanodeId(2), DatanodeId(1)], "datanode 1 may have lost a block");
 }
 
 #[test]
