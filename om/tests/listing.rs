@@ -60,15 +60,23 @@ async fn the_cost_of_a_page_depends_on_its_entries_or_common_prefixes() {
     // include only disk reads.
     node.machine.digest().expect("readable");
     let grouped = ListKeys { delimiter: Some("/".into()), ..list(&ada, "photos") };
-    let before = node.machine.scan_stats();
-    let page = node.om.list_keys(cx(), grouped).await.expect("can be listed");
-    let after = node.machine.scan_stats();
-    assert_eq!(page.entries.len(), PREFIXES);
-    assert_eq!((page.next, page.seeks), (None, PREFIXES as u64 + 1));
-    assert!(after.seeks - before.seeks <= page.seeks + LOOKED_UP, "{before:?} {after:?}");
+    // Background services read rows too, so take the cheapest of several listings.
+    let (mut seeks, mut rows) = (u64::MAX, u64::MAX);
+    for _ in 0..10 {
+        let before = node.machine.scan_stats();
+        let page = node.om.list_keys(cx(), grouped.clone()).await.expect("can be listed");
+        let after = node.machine.scan_stats();
+        assert_eq!(page.entries.len(), PREFIXES);
+        assert_eq!((page.next, page.seeks), (None, PREFIXES as u64 + 1));
+        seeks = seeks.min(after.seeks - before.seeks);
+        rows = rows.min(after.rows - before.rows);
+        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+    }
+    let expected = PREFIXES as u64 + 1 + LOOKED_UP;
+    assert!(seeks <= expected, "{seeks} seeks");
     // Each seek scans a few rows linearly, in case the target is close, before falling back to a
     // tree search.
-    assert!(after.rows - before.rows <= 16 * (page.seeks + LOOKED_UP), "{before:?} {after:?}");
+    assert!(rows <= 16 * expected, "{rows} rows");
 
     let (mut seen, mut pages, mut start) = (0, 0, Some(ListStart::Beginning));
     while let Some(at) = start {

@@ -119,10 +119,7 @@ impl FreedBlocks {
             let key = ReclaimKey { freed, log, ordinal }.encode();
             // The row key includes this entry's log index, so the row cannot exist yet. Overwriting
             // a row would leak its blocks.
-            debug_assert!(
-                tables.get(DELETED, &key)?.is_none(),
-                "entry {log} has freed blocks twice"
-            );
+            assert!(tables.get(DELETED, &key)?.is_none(), "entry {log} has freed blocks twice");
             rows::put(tables, DELETED, &key, &ReclaimRow { blocks: blocks.to_vec() });
         }
         Ok(())
@@ -152,7 +149,6 @@ mod tests {
     }
 
     #[test]
-    #[cfg(debug_assertions)]
     #[should_panic(expected = "has freed blocks twice")]
     fn an_entry_must_not_overwrite_the_blocks_that_it_has_freed() {
         let mut tables = MemoryTables::default();
