@@ -7,6 +7,7 @@ import os
 import random
 import re
 import threading
+import time
 
 import pytest
 
@@ -122,14 +123,39 @@ def test_commands_succeed_while_the_leader_dies(cluster, client, bucket, tmp_pat
     cluster.start(leader).wait_ready(leader)
 
 
+def commands(cluster, label):
+    """Returns, for each gateway, the number of commands with this name or status."""
+    pattern = rf'^gateway_ozone_requests_total\{{.*"{label}".*\}} (\d+)'
+    pages = (http_get(cluster.admin_url(name) + "/metrics")[1] for name in cluster.names("gateway"))
+    return [sum(map(int, re.findall(pattern, page.decode(), re.MULTILINE))) for page in pages]
+
+
+@pytest.mark.long
+def test_an_open_file_can_be_closed_after_an_outage_of_the_om(cluster, client, bucket, tmp_path):
+    members, pipe = cluster.names("om"), tmp_path / "pipe"
+    created, closed = commands(cluster, "CreateFile"), commands(cluster, "CommitKey")
+    os.mkfifo(pipe)
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        put = pool.submit(client.hdfs, "-put", pipe, f"{bucket}/file", timeout=200)
+        with open(pipe, "w") as file:
+            file.write("content")
+            wait_until(lambda: commands(cluster, "CreateFile") != created, 60, "the file is open")
+            cluster.kill(*members)
+            # The client closes its connection after ten idle seconds, and must log in again.
+            time.sleep(12)
+        try:
+            wait_until(lambda: commands(cluster, "CommitKey") != closed, 90, "closing has failed")
+        finally:
+            cluster.start(*members).wait_ready(*members)
+        put.result()
+    assert client.hdfs("-cat", f"{bucket}/file").output == "content"
+
+
 def test_commands_try_each_gateway_and_wait_until_the_om_is_back(cluster, client, bucket):
     def refusals():
-        for gateway in cluster.names("gateway"):
-            text = http_get(cluster.admin_url(gateway) + "/metrics")[1].decode()
-            pattern = r'^gateway_ozone_requests_total\{.*"SCM_IN_SAFE_MODE".*\} (\d+)'
-            yield sum(map(int, re.findall(pattern, text, re.MULTILINE)))
+        return commands(cluster, "SCM_IN_SAFE_MODE")
 
-    before = list(refusals())
+    before = refusals()
     members = cluster.names("om")
     client.hdfs("-mkdir", f"{bucket}/old")
     cluster.kill(*members)

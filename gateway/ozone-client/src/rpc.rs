@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use gateway_core::auth::{Scope, SigningKey};
-use ozone_core::hadoop_rpc::{CallId, call, opening, parse_response, request};
+use ozone_core::hadoop_rpc::{CallId, Exception, call, opening, parse_response, request};
 use ozone_core::login;
 use ozone_core::messages::common::OmTokenIdentifier;
 use ozone_core::messages::om;
@@ -135,7 +135,12 @@ impl Connection {
         self.stream.read_exact(&mut frame).await?;
         let (header, message) = parse_response(frame.freeze())?;
         if header.status != RpcStatus::Success as i32 {
-            return Err(ClientError::Refused(header.message.unwrap_or_default()));
+            let message = header.message.unwrap_or_default();
+            // The gateway cannot reach the OM, but another one may.
+            let is_unavailable = header.exception.as_deref() == Some(Exception::Other.class());
+            let error =
+                if is_unavailable { ClientError::Unreachable } else { ClientError::Refused };
+            return Err(error(message));
         }
         Ok((header, message))
     }

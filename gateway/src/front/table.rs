@@ -120,7 +120,8 @@ impl ConnectionTable {
         state.sources.entry(source).or_default().open += 1;
         let close = Arc::new(Notify::new());
         let idle = Mutex::new(Some(state.set_idle(source, &close)));
-        Ok(Some(ConnectionSlot { table: Arc::clone(self), source, close, idle }))
+        let requests = Mutex::new(0);
+        Ok(Some(ConnectionSlot { table: Arc::clone(self), source, close, idle, requests }))
     }
 
     /// Closes an idle connection to free a file descriptor.
@@ -200,6 +201,8 @@ pub(crate) struct ConnectionSlot {
     /// Sequence number assigned when the connection went idle. `None` while a request is in
     /// progress.
     idle: Mutex<Option<u64>>,
+    /// Number of requests in progress. Ozone's clients send several at once. Locked before `idle`.
+    requests: Mutex<usize>,
 }
 
 impl ConnectionSlot {
@@ -210,6 +213,8 @@ impl ConnectionSlot {
 
     /// Marks the connection as busy until the returned value is dropped.
     pub(crate) fn busy(self: &Arc<Self>) -> Busy {
+        let mut requests = self.requests.lock();
+        *requests += 1;
         if let Some(since) = self.idle.lock().take() {
             let mut state = self.table.state.lock();
             if !state.set_busy(self.source, since) {
@@ -242,7 +247,12 @@ pub(crate) struct Busy(Arc<ConnectionSlot>);
 
 impl Drop for Busy {
     fn drop(&mut self) {
-        let ConnectionSlot { table, source, close, idle } = self.0.as_ref();
+        let ConnectionSlot { table, source, close, idle, requests } = self.0.as_ref();
+        let mut requests = requests.lock();
+        *requests -= 1;
+        if *requests > 0 {
+            return;
+        }
         let since = table.state.lock().set_idle(*source, close);
         *idle.lock() = Some(since);
         table.changed.notify_waiters();
@@ -338,6 +348,19 @@ mod tests {
         assert_eq!(table.open(), 1);
         drop(other);
         assert_eq!(table.open(), 0);
+    }
+
+    #[test]
+    fn a_connection_is_busy_until_its_last_request_ends() {
+        let table = ConnectionTable::new(1, 1);
+        let slot = Arc::new(admit(&table, client(1)));
+        let (first, second) = (slot.busy(), slot.busy());
+        drop(first);
+        table.make_room();
+        assert!(slot.must_close().now_or_never().is_none());
+        drop(second);
+        table.make_room();
+        assert!(slot.must_close().now_or_never().is_some());
     }
 
     #[test]

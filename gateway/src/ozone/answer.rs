@@ -69,7 +69,9 @@ impl FrontEnd {
         outcome: Result<ResponseBody, Refusal>,
     ) -> Result<Response, String> {
         let kind = Kind::try_from(command).unwrap_or(Kind::Unknown);
-        let can_repeat = outcome.as_ref().is_err_and(|refusal| refusal.can_repeat);
+        let can_repeat = outcome
+            .as_ref()
+            .is_err_and(|refusal| refusal.can_repeat || (refusal.is_unknown && is_read(kind)));
         let (status, message, body) = match outcome {
             Ok(ResponseBody::DeleteKeys(deleted)) if deleted.status == Some(false) => {
                 (Status::PartialDelete, None, Some(ResponseBody::DeleteKeys(deleted)))
@@ -126,6 +128,26 @@ impl FrontEnd {
         };
         self.shared.audit.record(record.to_line());
     }
+}
+
+fn is_read(kind: Kind) -> bool {
+    matches!(
+        kind,
+        Kind::InfoVolume
+            | Kind::ListVolume
+            | Kind::InfoBucket
+            | Kind::ListBuckets
+            | Kind::LookupKey
+            | Kind::ListKeys
+            | Kind::ServiceList
+            | Kind::GetFileStatus
+            | Kind::LookupFile
+            | Kind::ListStatus
+            | Kind::GetAcl
+            | Kind::GetKeyInfo
+            | Kind::ListKeysLight
+            | Kind::ListStatusLight
+    )
 }
 
 /// Returns whether clients retry the command after the status `SCM_IN_SAFE_MODE`.

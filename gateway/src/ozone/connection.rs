@@ -305,6 +305,9 @@ async fn answer(
     refusal: Option<Refusal>,
 ) -> Vec<u8> {
     let id = CallId::Call(call.id);
+    // Copy the id, because a slice would keep the whole frame in memory while a file is open.
+    let client = call.client_id.iter().copied().take(16).collect();
+    let caller = &Caller { client, ..caller.clone() };
     let refuse = |exception, message: &str| {
         failure(id, &call.client_id, RpcStatus::Error, exception, message)
     };
@@ -318,7 +321,7 @@ async fn answer(
         Ok(response) => success(id, &call.client_id, &response),
         // Only this gateway can close its open files, so their writer must wait here. Other clients
         // try the next gateway, in case this one is cut off from the OM.
-        Err(message) if front.files.has_writer(&caller.access_key) => {
+        Err(message) if front.files.has_writer(caller) => {
             refuse(Exception::LeaderNotReady, &message)
         }
         Err(message) => refuse(Exception::Other, &message),

@@ -2,7 +2,9 @@
 //! the configuration allows.
 
 use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
 
+use bytes::Bytes;
 use gateway_core::dates::format_iso8601;
 use gateway_core::{S3Error, S3ErrorCode};
 use om_api::{
@@ -21,6 +23,11 @@ use crate::authenticator::check_token;
 use crate::context::CallIds;
 use crate::memory::MemoryUser;
 
+/// Maximum number of cached login keys.
+pub(super) const MAX_LOGIN_KEYS: usize = 4096;
+/// Time after which a login uses the cached key if the OM does not respond.
+const KNOWN_KEY_AFTER: Duration = Duration::from_secs(3);
+
 /// An identified client and the addresses of its connection.
 #[derive(Debug, Clone)]
 pub(super) struct Caller {
@@ -30,6 +37,9 @@ pub(super) struct Caller {
     pub(super) remote: SocketAddr,
     /// The local address that the client connected to.
     pub(super) local: SocketAddr,
+    /// Id of the client's process, which is the same on all of its connections. Empty outside of a
+    /// call.
+    pub(super) client: Bytes,
 }
 
 impl Caller {
@@ -120,7 +130,10 @@ impl FrontEnd {
     /// signing key, but for a scope that no S3 request uses.
     pub(super) async fn login_key(&self, access_key: &str) -> Result<Option<SigningKey>, Refused> {
         let ids = CallIds::new(self.shared.entropy.u128());
-        let cx = CallContext::local(ids.next(), self.shared.config.om_timeout);
+        let known = self.login_keys.get(access_key);
+        let timeout = self.shared.config.om_timeout;
+        let timeout = if known.is_some() { timeout.min(KNOWN_KEY_AFTER) } else { timeout };
+        let cx = CallContext::local(ids.next(), timeout);
         let request = SigningKeyRequest {
             access_key: AccessKeyId(access_key.to_owned()),
             date: login::SCOPE_DATE.into(),
@@ -128,9 +141,17 @@ impl FrontEnd {
             service: login::SCOPE_SERVICE.into(),
         };
         match self.shared.om.signing_key(cx, request).await {
-            Ok(key) => Ok(Some(key)),
-            Err(CallError::Rejected(SigningKeyRejected::NoSuchAccessKey)) => Ok(None),
-            Err(error) => Err(Refused::Unavailable(error.to_string())),
+            Ok(key) => {
+                self.login_keys.insert(access_key.to_owned(), key.clone());
+                Ok(Some(key))
+            }
+            Err(CallError::Rejected(SigningKeyRejected::NoSuchAccessKey)) => {
+                self.login_keys.remove(access_key);
+                Ok(None)
+            }
+            // A client must be able to come back for its open files while the OM is unavailable.
+            // An outdated key grants nothing, because the OM checks its version in each command.
+            Err(error) => known.map(Some).ok_or_else(|| Refused::Unavailable(error.to_string())),
         }
     }
 
@@ -172,6 +193,7 @@ fn caller(access_key: &str, key: SigningKey) -> Caller {
         user: key.user,
         remote: unknown,
         local: unknown,
+        client: Bytes::new(),
     }
 }
 

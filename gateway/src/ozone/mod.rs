@@ -81,6 +81,8 @@ pub(crate) struct FrontEnd {
     rpc_port: u16,
     data_port: u16,
     files: OpenFiles,
+    /// Last known login key of each access key.
+    login_keys: quick_cache::sync::Cache<String, om_api::SigningKey>,
     tokens: BlockTokens,
     read_ahead: ReadAhead,
 }
@@ -130,6 +132,7 @@ pub(crate) async fn serve(
         rpc_port: port(&listeners.rpc),
         data_port: port(&listeners.data),
         files: OpenFiles::default(),
+        login_keys: quick_cache::sync::Cache::new(identity::MAX_LOGIN_KEYS),
         tokens: BlockTokens::new(shared.entropy.as_ref()),
         read_ahead: ReadAhead::default(),
         shared,

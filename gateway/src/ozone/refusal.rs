@@ -19,11 +19,13 @@ pub(super) struct Refusal {
     /// Whether the client can safely retry: the cluster was unavailable, so the command had no
     /// effect.
     pub(super) can_repeat: bool,
+    /// Whether the OM did not respond, so the command may have had an effect.
+    pub(super) is_unknown: bool,
 }
 
 impl Refusal {
     pub(super) fn new(status: Status, message: impl Into<String>) -> Self {
-        Self { status, message: message.into(), can_repeat: false }
+        Self { status, message: message.into(), can_repeat: false, is_unknown: false }
     }
 
     /// Returns a refusal that makes the client back off and retry.
@@ -85,7 +87,8 @@ pub(super) fn failed<R: Debug + std::fmt::Display>(error: &CallError<R>) -> Refu
         }
         CallError::Unknown(why) => {
             warn!(%why, "internal RPC for an Ozone request failed; its outcome is unknown");
-            Refusal::new(Status::InternalError, "the outcome of the command is unknown")
+            let text = "the outcome of the command is unknown";
+            Refusal { is_unknown: true, ..Refusal::new(Status::InternalError, text) }
         }
     }
 }

@@ -42,6 +42,7 @@ use super::FrontEnd;
 use super::call::{Bucket, Command};
 use super::data::WRITE_BLOCK;
 use super::files::{PathTarget, plain_info};
+use super::identity::Caller;
 use super::keys::parse_key;
 use super::refusal::{Refusal, commit_refused, open_refused};
 use crate::context::{CallIds, OpContext, Shared};
@@ -81,6 +82,8 @@ impl Default for OpenFiles {
 pub(super) struct OpenFile {
     /// Only this access key may write to the file.
     pub(super) writer: AccessKeyId,
+    /// Id of the process that opened the file.
+    client: Bytes,
     bucket: BucketPath,
     key: ObjectKey,
     condition: WriteCondition,
@@ -135,8 +138,9 @@ pub(super) enum WriteError {
 }
 
 impl OpenFiles {
-    pub(super) fn has_writer(&self, access_key: &AccessKeyId) -> bool {
-        self.open.lock().values().any(|file| file.writer == *access_key)
+    pub(super) fn has_writer(&self, caller: &Caller) -> bool {
+        let files = self.open.lock();
+        files.values().any(|file| file.client == caller.client && file.writer == caller.access_key)
     }
 
     pub(super) fn get(&self, session: u64) -> Option<Arc<OpenFile>> {
@@ -496,6 +500,7 @@ impl Command<'_> {
         };
         let file = OpenFile {
             writer: self.caller.access_key.clone(),
+            client: self.caller.client.clone(),
             bucket: bucket.path.clone(),
             key: key.clone(),
             condition,

@@ -15,6 +15,8 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// Size at which the buffer is sent. It limits the memory of a client that stops reading.
 const BATCH: usize = 256 << 10;
+/// Size of a full frame, after which more are likely to follow.
+const FRAME: usize = 16 << 10;
 
 /// Stream that ignores flushes. Use it only in a future that runs within [`Self::drive`].
 pub(super) struct BatchedWrites<S>(Arc<Mutex<Buffered<S>>>);
@@ -38,13 +40,14 @@ impl<S: AsyncWrite + Unpin> BatchedWrites<S> {
     /// Runs a future that writes to this stream, and flushes the stream whenever the future waits.
     pub(super) async fn drive<T>(&self, writer: impl Future<Output = T>) -> io::Result<T> {
         let mut writer = pin!(writer);
-        std::future::poll_fn(|cx| {
+        let output = std::future::poll_fn(|cx| {
             let polled = writer.as_mut().poll(cx);
             // If the flush must wait, the socket wakes this task, which then flushes again.
             let _ = self.0.lock().poll_flush(cx)?;
-            polled.map(Ok)
+            polled.map(io::Result::Ok)
         })
-        .await
+        .await?;
+        std::future::poll_fn(|cx| self.0.lock().poll_flush(cx)).await.map(|()| output)
     }
 }
 
@@ -88,6 +91,10 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for BatchedWrites<S> {
             ready!(buffered.poll_write_all(cx))?;
         }
         let accepted = bytes.len().min(BATCH);
+        if accepted >= FRAME {
+            let room = BATCH - buffered.unsent.len();
+            buffered.unsent.reserve(room);
+        }
         buffered.unsent.extend_from_slice(&bytes[..accepted]);
         Poll::Ready(Ok(accepted))
     }
@@ -131,14 +138,11 @@ mod tests {
         let (near, mut far) = duplex(1000);
         let stream = BatchedWrites::new(near);
         let data: Vec<u8> = (0..3 * BATCH).map(|at| (at / 7) as u8).collect();
-        let (mut writer, mut received) = (stream.clone(), Vec::new());
-        let mut sending = pin!(stream.drive(async {
-            writer.write_all(&data).await?;
-            writer.shutdown().await
-        }));
+        let (mut writer, mut received) = (stream.clone(), vec![0; data.len()]);
+        let mut sending = pin!(stream.drive(writer.write_all(&data)));
         assert!(sending.as_mut().now_or_never().is_none());
         assert!(stream.0.lock().unsent.len() <= BATCH);
-        let (sent, _) = tokio::join!(sending, far.read_to_end(&mut received));
+        let (sent, _) = tokio::join!(sending, far.read_exact(&mut received));
         sent.expect("flushed").expect("sent");
         assert_eq!(received, data);
     }

@@ -33,13 +33,14 @@ use tracing::debug;
 
 use super::batched_writes::BatchedWrites;
 use super::paced_response::{PacedResponse, Watch};
-use crate::front::ConnectionTable;
+use crate::front::{ConnectionSlot, ConnectionTable};
 use crate::memory::{MemoryUser, Pace};
 use crate::ozone::{FrontEnd, accept};
 
 /// Maximum size of a request or response. A chunk can be up to 4 MiB.
 const MAX_MESSAGE: usize = (4 << 20) + (64 << 10);
-/// Maximum number of connections, in total and per address. Each connection can buffer up to 1 MiB.
+/// Maximum number of connections, in total and per address. Each connection can buffer up to 1 MiB
+/// of requests, and 256 KiB of responses.
 const MAX_CONNECTIONS: usize = 1024;
 const MAX_PER_ADDRESS: usize = 256;
 const MAX_STREAMS: u32 = 64;
@@ -68,7 +69,8 @@ pub(crate) async fn serve(
     while let Some((stream, remote, slot)) = accept(&listener, &table, "ozone_data", shutdown).await
     {
         let stalled = Arc::<Notify>::default();
-        let service = BlockService { front: Arc::clone(&front), remote, stalled: stalled.clone() };
+        let (front, slot) = (Arc::clone(&front), Arc::new(slot));
+        let service = BlockService { front, remote, slot: slot.clone(), stalled: stalled.clone() };
         let (tls, stopping) = (tls.clone(), shutdown.clone());
         drop(shutdown.spawn(async move {
             let served = tokio::select! {
@@ -133,6 +135,7 @@ async fn serve_stream(
 struct BlockService {
     front: Arc<FrontEnd>,
     remote: SocketAddr,
+    slot: Arc<ConnectionSlot>,
     /// Notified when the connection must be closed.
     stalled: Arc<Notify>,
 }
@@ -222,13 +225,16 @@ impl StreamingService<Bytes> for SendMethod {
     type Future = BoxFuture<'static, Result<tonic::Response<Self::ResponseStream>, Status>>;
 
     fn call(&mut self, request: tonic::Request<Streaming<Bytes>>) -> Self::Future {
-        let BlockService { front, remote, .. } = self.0.clone();
+        let BlockService { front, remote, slot, .. } = self.0.clone();
         async move {
             let mut requests = request.into_inner();
             let request = requests.message().await?;
             let request = request.ok_or_else(|| {
                 Status::new(Code::InvalidArgument, "the gRPC request contains no message")
             })?;
+            // Only a complete request protects the connection from eviction, because anyone can
+            // begin one.
+            let _busy = slot.busy();
             let response = front.serve_block(remote, request).await;
             let response =
                 response.map_err(|error| Status::new(Code::InvalidArgument, error.to_string()))?;

@@ -110,6 +110,7 @@ impl FrontEnd {
             user: grant.user.clone(),
             remote,
             local: remote,
+            client: Bytes::new(),
         };
         let command = Command::new(self, &caller);
         Ok(match request.body.ok_or_else(unsupported)? {
