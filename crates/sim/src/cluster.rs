@@ -27,6 +27,8 @@ pub(crate) struct Machine {
     /// expendable, because no cluster survives the loss of a majority's data.
     pub(crate) is_expendable: bool,
     pub(crate) has_blocks: bool,
+    /// Whether a fault may have damaged blocks on this machine.
+    pub(crate) has_bad_data: bool,
     /// Whether a bit has flipped in the log. If the process then exits, an operator wipes the disk.
     pub(crate) has_damaged_log: bool,
     /// Asks the leader of this machine's Raft group to remove it. `None` if it is not a member.
@@ -74,6 +76,7 @@ impl Machine {
             is_excused: false,
             is_expendable: false,
             has_blocks: false,
+            has_bad_data: false,
             has_damaged_log: false,
             leave_group: None,
             stop: Arc::default(),

@@ -1,13 +1,13 @@
 //! Counts events, to show which checks and which recovery paths a run has reached.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use metrics::{Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit};
 use parking_lot::Mutex;
 
-pub(crate) const DAMAGED_BLOCKS: &str = "datanode_blocks_found_damaged";
+const DAMAGED_BLOCKS: &str = "datanode_blocks_found_damaged";
 
 /// Production metrics that count repairs and cleanups.
 const RECOVERY: &[&str] = &[
@@ -23,6 +23,13 @@ const RECOVERY: &[&str] = &[
 ];
 
 static COUNTERS: Mutex<BTreeMap<String, Arc<AtomicU64>>> = Mutex::new(BTreeMap::new());
+
+/// Names of the machines that have found a damaged block.
+static DAMAGED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+
+pub(crate) fn has_found_damage(machine: &str) -> bool {
+    DAMAGED.lock().contains(machine)
+}
 
 fn counter(name: &str) -> Arc<AtomicU64> {
     Arc::clone(COUNTERS.lock().entry(name.to_owned()).or_default())
@@ -52,6 +59,9 @@ impl Recorder for Production {
     fn describe_histogram(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
 
     fn register_counter(&self, key: &Key, _: &Metadata<'_>) -> Counter {
+        if key.name() == DAMAGED_BLOCKS {
+            DAMAGED.lock().insert(crate::os::machine_name());
+        }
         if RECOVERY.contains(&key.name()) {
             Counter::from_arc(counter(key.name()))
         } else {

@@ -53,7 +53,7 @@ impl Fault {
         self.damages_blocks() || matches!(self, Self::Wipe | Self::LogRot | Self::RemoveMember)
     }
 
-    pub(crate) fn damages_blocks(self) -> bool {
+    fn damages_blocks(self) -> bool {
         matches!(
             self,
             Self::BitRot
@@ -100,9 +100,10 @@ fn millis(range: std::ops::Range<u64>) -> Duration {
 
 impl Nemesis {
     pub(crate) fn new(faults: &[Fault], cluster: &Cluster) -> Self {
-        let some = 1 + os::below(4);
+        // With few kinds, each one occurs often, and so do their combinations.
+        let eighths = [1, 1, 2, 4, 6, 8][os::below(6) as usize];
         let mut chosen: Vec<Fault> =
-            faults.iter().copied().filter(|_| os::below(4) < some).collect();
+            faults.iter().copied().filter(|_| os::below(8) < eighths).collect();
         if chosen.is_empty() {
             chosen = faults.to_vec();
         }
@@ -155,6 +156,7 @@ impl Nemesis {
         tracing::warn!(?fault, machine = %cluster.machines[at].endpoint, "injecting a fault");
         os::trace(&format!("{fault:?} at {}", cluster.machines[at].endpoint));
         *self.counts.entry(fault).or_default() += 1;
+        cluster.machines[at].has_bad_data |= fault.damages_blocks();
         match fault {
             Fault::Kill | Fault::PowerCut | Fault::PowerCutOfAll | Fault::LongOutage => {
                 self.kill(cluster, at, fault);

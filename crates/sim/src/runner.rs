@@ -16,6 +16,14 @@ use crate::nemesis::Fault;
 use crate::planted::Bug;
 use crate::scenarios::Scenario;
 
+/// Effects, repairs and checks that clusters with all kinds of faults must reach.
+const EXPECTED_EVENTS: &str = "
+    BadRead DroppedWrite FailedSync FailedWrite FlippedBit InterruptedSync LostMessage LostName
+    LostPage NoSpace SlowSync TornPage FaultsInFirstStart RemovedMember
+    datanode_blocks_fetched datanode_containers_fetched om_sessions_expired_total
+    CheckedCommit CheckedCreation CheckedLeaks CheckedListing CheckedObject CheckedReplicas
+    CheckedRows CheckedUpgrade CheckedUpload CheckedVersion";
+
 /// Options that determine, together with the seed, what happens in a simulation.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Options {
@@ -47,7 +55,7 @@ pub(crate) struct Run {
     seeds: Range<u64>,
     #[command(flatten)]
     options: Options,
-    /// Fails if a kind of fault occurred in none of the seeds.
+    /// Fails if a kind of fault, an effect or a check occurred in none of the seeds.
     #[arg(long)]
     require_coverage: bool,
     /// Number of simulations to run in parallel.
@@ -176,10 +184,14 @@ pub(crate) fn run(run: &Run) -> ExitCode {
     for seed in summary.failed.keys() {
         println!("reproduce with: trioxide-sim {}", run.options.arguments(*seed));
     }
-    let mut untested = run.options.scenario.faults(&run.options.faults);
-    untested.retain(|fault| !summary.coverage.contains_key(&format!("{fault:?}")));
+    let faults = run.options.scenario.faults(&run.options.faults);
+    let mut untested: Vec<_> = faults.iter().map(|fault| format!("{fault:?}")).collect();
+    if run.options.scenario == Scenario::Cluster && run.options.faults.is_empty() {
+        untested.extend(EXPECTED_EVENTS.split_whitespace().map(str::to_owned));
+    }
+    untested.retain(|event| !summary.coverage.contains_key(event));
     if !untested.is_empty() {
-        println!("these faults occurred in no seed that passed: {untested:?}");
+        println!("these events occurred in no seed that passed: {untested:?}");
     }
     let is_covered = untested.is_empty() || !run.require_coverage;
     if summary.failed.is_empty() && is_covered { ExitCode::SUCCESS } else { ExitCode::FAILURE }

@@ -221,6 +221,14 @@ unsafe extern "C" fn getrandom(bytes: *mut c_void, length: size_t, flags: u32) -
     length as ssize_t
 }
 
+/// Lets the kernel end a simulation that is stuck in a loop.
+pub(super) fn limit_cpu_time() {
+    const SECONDS: libc::rlim_t = 600;
+    let limit = libc::rlimit { rlim_cur: SECONDS, rlim_max: SECONDS };
+    // SAFETY: The pointer is valid. The call fails only if the limit is already lower.
+    unsafe { libc::setrlimit(libc::RLIMIT_CPU, &raw const limit) };
+}
+
 /// Restarts this program without address space layout randomization (ASLR), unless ASLR is already
 /// disabled.
 ///

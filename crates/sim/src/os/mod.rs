@@ -29,6 +29,7 @@ pub(crate) use scheduler::Pid;
 /// Runs `main` as the first thread of a simulation. Must be called only once, before any other
 /// thread uses the replaced functions. The other threads stop when `main` returns.
 pub(crate) fn run<T>(seed: u64, main: impl FnOnce() -> T) -> T {
+    hooks::limit_cpu_time();
     scheduler::begin(seed);
     let result = main();
     scheduler::end();

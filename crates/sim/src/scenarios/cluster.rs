@@ -160,10 +160,11 @@ pub(crate) async fn run(dir: &Path, plan: &Plan) -> Report {
         inspector.log_state().await;
     }
     // Repairs can hide a bug that damages one replica.
-    if !nemesis.counts.keys().any(|fault| fault.damages_blocks())
-        && counters::all().get(counters::DAMAGED_BLOCKS).is_some_and(|count| *count > 0)
-    {
-        cluster.violations.add("a block is damaged, although no disk returned bad data".to_owned());
+    for machine in cluster.machines.iter().filter(|machine| !machine.has_bad_data) {
+        if counters::has_found_damage(&machine.endpoint.0) {
+            let name = &machine.endpoint;
+            cluster.violations.add(format!("{name} has a damaged block, but its disk is intact"));
+        }
     }
     client.history.violations().into_iter().for_each(|what| cluster.violations.add(what));
     let report = Report {

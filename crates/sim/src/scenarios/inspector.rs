@@ -141,7 +141,7 @@ impl Inspector {
         Err("the OM has no leader".to_owned())
     }
 
-    /// Reads the wanted ones of all blocks that were ever written, from every datanode.
+    /// Reads blocks from every datanode. `is_wanted` selects among all blocks that were written.
     async fn copies(
         &self,
         is_wanted: impl Fn(&BlockId) -> bool,
