@@ -108,7 +108,8 @@ fn check(histories: &[PathBuf]) -> ExitCode {
 
 fn save_disks(file: &Path) -> ExitCode {
     os::fix_addresses();
-    let saved = in_simulation(1, async |dir| scenarios::cluster::save_disks(dir).await);
+    // A run with the same seed would repeat the request ids that the saved OM remembers.
+    let saved = in_simulation(u64::MAX, async |dir| scenarios::cluster::save_disks(dir).await);
     let saved = saved.unwrap_or_else(|error| panic!("{error}"));
     std::fs::write(file, tables::encode(&saved))
         .unwrap_or_else(|error| panic!("{}: {error}", file.display()));
