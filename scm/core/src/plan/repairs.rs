@@ -403,16 +403,16 @@ impl Planner<'_> {
         let rack =
             |datanode: DatanodeId| self.nodes.0.get(&datanode).and_then(|node| node.rack.as_ref());
         // Wait for an outdated replica's datanode rather than remove another replica.
-        let is_candidate = |datanode: &DatanodeId| {
-            health.outdated.is_empty() || health.outdated.contains_key(datanode)
-        };
-        let whole =
-            health.whole.iter().copied().filter(is_candidate).filter(is_healthy).filter(is_surplus);
+        if !health.outdated.keys().all(is_healthy) {
+            return None;
+        }
+        let whole = health.whole.iter().copied().filter(is_healthy).filter(is_surplus);
         whole.max_by_key(|datanode| {
             let same_rack =
                 health.whole.iter().filter(|other| rack(**other) == rack(*datanode)).count();
             let containers = self.nodes.0.get(datanode).map_or(0, |node| node.containers);
-            (!is_complete(datanode), same_rack, containers, *datanode)
+            let is_outdated = health.outdated.contains_key(datanode);
+            (is_outdated, !is_complete(datanode), same_rack, containers, *datanode)
         })
     }
 

@@ -225,6 +225,13 @@ fn a_replica_that_missed_a_deletion_is_kept_until_it_has_been_replaced() {
 }
 
 #[test]
+fn an_outdated_replica_that_must_stay_does_not_keep_a_surplus_one_from_being_removed() {
+    let (mut world, container) = with_outdated_replica();
+    world.empty(container, &[4]);
+    assert_eq!(begun(&world), [(4, Repair::Delete)]);
+}
+
+#[test]
 fn a_single_replica_with_fewer_blocks_does_not_make_another_one_outdated() {
     let (mut world, container) = with_outdated_replica();
     world.pass_time_without(&[3, 4], DEAD_AFTER);
