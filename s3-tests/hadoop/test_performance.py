@@ -21,7 +21,8 @@ from ozone import SERVICE, Client, Driver, settings, write_token
 pytestmark = [pytest.mark.long, pytest.mark.speed, pytest.mark.timeout(1800)]
 BUCKET = "speed"
 URL = f"ofs://{SERVICE}/s3v/{BUCKET}"
-ROUNDS = 3
+# The speed of one round varies by a third, and the first one includes the warm-up of Java.
+ROUNDS = 7
 MEGABYTES = int(os.environ.get("SUITE_MEGABYTES", 1000))
 FILES = int(os.environ.get("SUITE_FILES", 1_000_000))
 
