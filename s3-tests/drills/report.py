@@ -27,7 +27,9 @@ def paragraph(text):
 
 
 def block(lines):
-    return "\n".join(["```text", *lines, "```"])
+    text = "\n".join(["```text", *lines, "```"])
+    # Panics name the folder in which this machine keeps the sources of libraries.
+    return re.sub(r"/\S*/registry/src/[^/\s]*/?", "", text)
 
 
 def counts(result):
