@@ -28,7 +28,7 @@ pub(crate) struct Load {
     pub(crate) duration: Duration,
 }
 
-/// Result of a load.
+/// Measurements from one benchmark run.
 #[derive(Debug)]
 pub(crate) struct Outcome {
     pub(crate) took: Duration,

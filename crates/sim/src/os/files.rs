@@ -415,7 +415,7 @@ extern "C" fn fallocate64(file: c_int, mode: c_int, offset: i64, length: i64) ->
     }
 }
 
-/// Drops cached pages. Those whose sync has failed go back to their content on the disk.
+/// Drops cached pages. After a failed sync, the next read returns the old data from the disk.
 #[unsafe(no_mangle)]
 extern "C" fn posix_fadvise64(file: c_int, offset: i64, length: i64, advice: c_int) -> c_int {
     let (from, length) = (offset.cast_unsigned(), length.cast_unsigned());
