@@ -9,6 +9,7 @@ from harness.clients import boto
 from harness.server import ALICE, BOB, http_get
 from harness.sigv4 import Signer
 from harness.wire import Connection, Request, path_of
+from processes import wait_until
 
 
 def slow_upload(server, user, bucket, size):
@@ -46,11 +47,16 @@ def test_stalled_uploads_do_not_exceed_the_connection_limit(new_server):
     alice, bucket = boto(server.endpoint, keys_of(ALICE)), new_name()
     alice.create_bucket(Bucket=bucket)
     alice.close()
+
+    def open_connections():
+        metrics = http_get(server.admin + "/metrics")[1].decode()
+        return int(re.search(r"^gateway_connections (\d+)$", metrics, re.M)[1])
+
     stalled = []
     for _ in range(6):
         stalled.append(slow_upload(server, ALICE, bucket, 1000))
-        metrics = http_get(server.admin + "/metrics")[1].decode()
-        assert int(re.search(r"^gateway_connections (\d+)$", metrics, re.M)[1]) <= 2
+        # An evicted connection takes a moment to close. A stalled one would stay much longer.
+        wait_until(lambda: open_connections() <= 2, 3, "at most two connections are open")
     for connection in stalled:
         connection.close()
     assert boto(server.endpoint, keys_of(ALICE)).list_buckets()["Buckets"]

@@ -2,6 +2,7 @@
 //! other listeners that untrusted clients can reach.
 
 use std::future::poll_fn;
+use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::pin::pin;
 use std::sync::Arc;
@@ -19,7 +20,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use runtime::Shutdown;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Semaphore, TryAcquireError};
+use tokio::sync::Semaphore;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
 use tracing::{debug, info, warn};
@@ -278,16 +279,18 @@ impl Connection {
                 request.extensions_mut().insert(AmbiguousFraming);
             }
             request.extensions_mut().insert(Arc::clone(client.pace()));
-            let under_way = (traffic.begin(), slot.busy(), Counted::one_more(&requests));
+            let under_way =
+                slot.busy().map(|busy| (traffic.begin(), busy, Counted::one_more(&requests)));
             let admitted = large_heads::admit(&request, &large);
             let handler = Arc::clone(&handler);
             async move {
-                let large = admitted?;
+                let (under_way, large) =
+                    (under_way.map_err(io::Error::other)?, admitted.map_err(io::Error::other)?);
                 let mut answer = handler.handle(peer, request).await;
                 if large.is_some() {
                     large_heads::close_after(answer.headers_mut());
                 }
-                Ok::<_, TryAcquireError>(
+                Ok::<_, io::Error>(
                     answer.map(|body| HeldBody { body, _request: (under_way, large) }),
                 )
             }

@@ -12,5 +12,5 @@ mod watched;
 
 pub(crate) use connections::MAX_HEADERS;
 pub use connections::{Limits, Refusal, RequestHandler, serve};
-pub(crate) use table::{ConnectionSlot, ConnectionTable, Source};
+pub(crate) use table::{ConnectionSlot, ConnectionTable, Evicted, Source};
 pub(crate) use traffic::{AmbiguousFraming, MAX_HEAD_BYTES};

@@ -71,6 +71,11 @@ impl Source {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct AddressIsFull;
 
+/// The connection must close without serving the request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("the idle connection was closed to make room for another one")]
+pub(crate) struct Evicted;
+
 impl ConnectionTable {
     pub(crate) fn new(max: usize, max_per_address: usize) -> Arc<Self> {
         Arc::new(Self { max, max_per_address, state: Mutex::default(), changed: Notify::new() })
@@ -211,20 +216,17 @@ impl ConnectionSlot {
         self.close.notified().await;
     }
 
-    /// Marks the connection as busy until the returned value is dropped.
-    pub(crate) fn busy(self: &Arc<Self>) -> Busy {
+    /// Marks the connection as busy until the returned value is dropped. Fails if the connection
+    /// was evicted just before the request arrived, because another one already has its slot.
+    pub(crate) fn busy(self: &Arc<Self>) -> Result<Busy, Evicted> {
         let mut requests = self.requests.lock();
-        *requests += 1;
-        if let Some(since) = self.idle.lock().take() {
-            let mut state = self.table.state.lock();
-            if !state.set_busy(self.source, since) {
-                // The connection was told to close just before this request arrived, so it is no
-                // longer counted. It still serves the request, so count it again.
-                state.open += 1;
-                state.sources.entry(self.source).or_default().open += 1;
-            }
+        let mut idle = self.idle.lock();
+        if idle.is_some_and(|since| !self.table.state.lock().set_busy(self.source, since)) {
+            return Err(Evicted);
         }
-        Busy(Arc::clone(self))
+        *idle = None;
+        *requests += 1;
+        Ok(Busy(Arc::clone(self)))
     }
 }
 
@@ -337,13 +339,12 @@ mod tests {
     }
 
     #[test]
-    fn a_request_that_arrives_while_its_connection_is_closed_is_counted_once() {
+    fn a_request_on_an_evicted_connection_does_not_exceed_the_limit() {
         let table = ConnectionTable::new(1, 1);
         let slot = Arc::new(admit(&table, client(1)));
         let other = admit(&table, client(2));
-        let under_way = slot.busy();
-        assert_eq!(table.open(), 2);
-        drop(under_way);
+        assert_eq!(slot.busy().err(), Some(Evicted));
+        assert_eq!(table.open(), 1);
         drop(slot);
         assert_eq!(table.open(), 1);
         drop(other);

@@ -66,6 +66,8 @@ enum Ended {
     Order,
     #[error(transparent)]
     Refused(#[from] Refused),
+    #[error(transparent)]
+    Evicted(#[from] crate::front::Evicted),
 }
 
 /// Accepts connections until shutdown starts.
@@ -194,7 +196,7 @@ impl Connection {
             if length > MAX_FRAME {
                 return Err(Ended::TooLong(length));
             }
-            let busy = self.slot.busy();
+            let busy = self.slot.busy()?;
             let frame_memory = self.reserve(&memory_user, length).await?;
             let frame = timeout(IDLE_TIMEOUT, read_frame(read, length))
                 .await

@@ -234,7 +234,7 @@ impl StreamingService<Bytes> for SendMethod {
             })?;
             // Only a complete request protects the connection from eviction, because anyone can
             // begin one.
-            let _busy = slot.busy();
+            let _busy = slot.busy().map_err(|why| Status::unavailable(why.to_string()))?;
             let response = front.serve_block(remote, request).await;
             let response =
                 response.map_err(|error| Status::new(Code::InvalidArgument, error.to_string()))?;
