@@ -6,9 +6,9 @@ import time
 
 import pytest
 
-from conftest import new_name
+from conftest import keys_of, new_name
 from harness.clients import boto
-from harness.server import ROOT_KEYS
+from harness.server import ALICE, ROOT_KEYS
 from harness.wire import Request, exchange
 from processes import http_get, wait_until
 from support import body_of, refused
@@ -211,19 +211,16 @@ def test_health_checks_hide_no_object(server, s3):
         s3.delete_bucket(Bucket="health")
 
 
-def test_health_checks_are_not_in_the_audit_log(server, s3):
-    last, start = new_name(), server.log.stat().st_size
+def test_health_checks_are_not_in_the_audit_log(new_server):
+    # On a shared server, lines of an earlier test could still be on their way to the log.
+    server, last = new_server().start().wait_ready(), new_name()
     for path in HEALTH:
         http_get(server.endpoint + path)
     with refused("NoSuchBucket"):
-        s3.list_objects_v2(Bucket=last)
+        boto(server.endpoint, keys_of(ALICE)).list_objects_v2(Bucket=last)
 
     def lines():
-        return [
-            line
-            for line in server.log.read_bytes()[start:].decode().splitlines()
-            if line.startswith("{")
-        ]
+        return [line for line in server.log.read_text().splitlines() if line.startswith("{")]
 
     wait_until(
         lambda: any(last in line for line in lines()), 30, "the audit log has the last request"
