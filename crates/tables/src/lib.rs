@@ -43,6 +43,15 @@ pub trait ReadTables {
     /// Visits rows in key order, starting with the first one at or after `from`, until the visitor
     /// stops the scan or the table ends.
     fn scan(&self, table: Table, from: &[u8], visit: &mut Visitor<'_>) -> Result<(), StorageFault>;
+
+    /// Returns a log index after which the table has not changed. Two snapshots that return the
+    /// same index have the same rows in this table. `None` means that the index is unknown.
+    ///
+    /// Replicas may return different indexes, so only caches may use them.
+    fn last_change(&self, table: Table) -> Option<u64> {
+        let _ = table;
+        None
+    }
 }
 
 pub trait WriteTables: ReadTables {
@@ -56,5 +65,8 @@ impl<T: ReadTables + ?Sized> ReadTables for &T {
     }
     fn scan(&self, table: Table, from: &[u8], visit: &mut Visitor<'_>) -> Result<(), StorageFault> {
         (**self).scan(table, from, visit)
+    }
+    fn last_change(&self, table: Table) -> Option<u64> {
+        (**self).last_change(table)
     }
 }

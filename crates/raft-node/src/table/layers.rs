@@ -16,7 +16,12 @@ pub(super) struct Layers<'a> {
     pub(super) pinned: &'a Pinned,
     pub(super) stats: &'a Stats,
     pub(super) faults: &'a Faults,
+    /// `None` if the overlays include changes that have no log index yet.
+    pub(super) last_changes: Option<&'a LastChanges>,
 }
+
+/// For each table id, a log index after which the table has not changed.
+pub(super) type LastChanges = [u64; 256];
 
 impl ReadTables for Layers<'_> {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>, StorageFault> {
@@ -39,6 +44,10 @@ impl ReadTables for Layers<'_> {
             self.faults.note(moved)?;
         }
         Ok(())
+    }
+
+    fn last_change(&self, table: Table) -> Option<u64> {
+        Some(self.last_changes?[usize::from(table.id)])
     }
 }
 
@@ -165,7 +174,7 @@ impl Batch<'_> {
     fn layers(&self) -> Layers<'_> {
         let overlays =
             std::iter::once(&self.changes).chain(self.below.overlays.iter().copied()).collect();
-        Layers { overlays, ..self.below }
+        Layers { overlays, last_changes: None, ..self.below }
     }
 }
 

@@ -170,8 +170,10 @@ impl<C: Core> TableMachine<C> {
             "a batch ends at {:?}, which has already been applied",
             progress.applied
         );
-        current.view.active.absorb(changes);
         let (first, last) = (current.view.progress.index(), progress.index());
+        let last_changes = Arc::make_mut(&mut current.view.last_changes);
+        changes.tables().for_each(|table| last_changes[usize::from(table)] = last.0);
+        current.view.active.absorb(changes);
         current.view.progress = Arc::new(progress);
         shared.unflushed.store(current.view.active.bytes(), Ordering::Relaxed);
         drop(current);

@@ -58,6 +58,11 @@ impl Overlay {
         self.rows.iter().map(|(key, value)| (key.as_slice(), value.as_deref()))
     }
 
+    /// Returns the table id of each changed row.
+    pub(super) fn tables(&self) -> impl Iterator<Item = u8> {
+        self.rows.keys().filter_map(|key| key.first().copied())
+    }
+
     /// Returns the changes to keys in `from..end`, or to all keys in `from..` if `end` is `None`.
     pub(super) fn range<'o>(&'o self, from: &[u8], end: Option<&[u8]>) -> Changes<'o> {
         // A `BTreeMap` panics if the start of a range is after its end.

@@ -11,7 +11,7 @@ use types::LogIndex;
 use super::answers::AnswerCache;
 use super::checks::Checks;
 use super::faults::Faults;
-use super::layers::Layers;
+use super::layers::{LastChanges, Layers};
 use super::overlay::Overlays;
 use super::stats::Stats;
 use super::store::{Pinned, Store};
@@ -64,6 +64,7 @@ pub(super) struct View {
     pub(super) pinned: Arc<Pinned>,
     /// Last applied position in the combined view of `active`, `frozen` and `pinned`.
     pub(super) progress: Arc<Progress>,
+    pub(super) last_changes: Arc<LastChanges>,
 }
 
 impl View {
@@ -73,6 +74,7 @@ impl View {
             active: Overlays::default(),
             frozen: Overlays::default(),
             pinned: Arc::new(pinned),
+            last_changes: Arc::new([progress.index().0; _]),
             progress,
         }
     }
@@ -83,6 +85,7 @@ impl View {
             pinned: &self.pinned,
             stats: &shared.stats,
             faults: &shared.faults,
+            last_changes: Some(&self.last_changes),
         }
     }
 }

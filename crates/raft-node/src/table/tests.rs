@@ -113,6 +113,23 @@ fn nothing_waits_for_a_slow_reader_and_it_keeps_its_view() {
 }
 
 #[test]
+fn the_last_change_of_a_table_moves_whenever_its_rows_may_differ() {
+    let last_changes =
+        |tables: &dyn ReadTables, _| [LETTERS, OTHERS].map(|table| tables.last_change(table));
+    let dir = TempDir::new().expect("a folder");
+    let machine = open(&dir);
+    apply(&machine, 1, None, "put 1 a 1\nput 2 a 1");
+    machine.read(|before, index| {
+        apply(&machine, 2, None, "del 1 a");
+        assert_eq!(last_changes(before, index), [Some(1), Some(1)]);
+    });
+    machine.flush().expect("flushes");
+    assert_eq!(machine.read(last_changes), [Some(2), Some(1)]);
+    drop(machine);
+    assert_eq!(open(&dir).read(last_changes), [Some(2), Some(2)]);
+}
+
+#[test]
 fn unflushed_rows_are_lost_in_a_crash_and_progress_shows_it() {
     let dir = TempDir::new().expect("a folder");
     let machine = open(&dir);
