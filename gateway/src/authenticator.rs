@@ -25,6 +25,7 @@ use om_api::{
     AccessKeyId, DisplayUser, Explanation, Om, Requester, SignatureV2, SignatureV2Rejected,
     SignerV2, SigningKeyRejected, SigningKeyRequest, UserId,
 };
+use quick_cache::Equivalent;
 use quick_cache::sync::Cache;
 use rpc::{CallContext, CallError};
 use runtime::{Clock, RecentRequests};
@@ -104,6 +105,16 @@ struct CachedKey {
     fetched: SteadyTime,
 }
 
+/// Borrowed form of a key in [`Authenticator::cached`]. Both forms have the same hash.
+#[derive(Hash)]
+struct CacheKey<'a>(&'a str, &'a Scope);
+
+impl Equivalent<(String, Scope)> for CacheKey<'_> {
+    fn equivalent(&self, (access_key, scope): &(String, Scope)) -> bool {
+        self.0 == access_key && self.1 == scope
+    }
+}
+
 /// Signer of a request that uses Signature Version 2, as verified by the OM.
 struct V2Signer {
     by: Requester,
@@ -131,7 +142,7 @@ pub struct Authenticator {
     om_timeout: Duration,
     clock: Arc<dyn Clock>,
     /// Cached signing keys, by access key and scope.
-    cached: Cache<(String, String), CachedKey>,
+    cached: Cache<(String, Scope), CachedKey>,
     mismatches: RecentRequests<Explanation>,
     wrong: WrongSignatures,
 }
@@ -471,7 +482,7 @@ impl Authenticator {
             region: self.region.name().to_owned(),
             service: auth::SERVICE.to_owned(),
         };
-        let cache_key = (access_key.clone(), scope.to_string());
+        let cache_key = (access_key.clone(), scope.clone());
         if let Some(cached) = self.cached.get(&cache_key) {
             return Some(cached.home);
         }
@@ -544,8 +555,7 @@ impl Authenticator {
         asked: SigningKeyQuery<'_>,
         check_signature: impl Fn(&SigningKey) -> Result<V, S3Error>,
     ) -> Result<(CachedKey, V), S3Error> {
-        let cache_key = (asked.access_key.to_owned(), asked.scope.to_string());
-        if let Some(cached) = self.cached.get(&cache_key) {
+        if let Some(cached) = self.cached.get(&CacheKey(asked.access_key, asked.scope)) {
             match check_signature(&cached.key) {
                 Ok(verified) => {
                     check_token(cached.token.as_ref(), asked.token)?;
@@ -570,7 +580,7 @@ impl Authenticator {
         // Do not cache the key if the signature is wrong and the gateway accepts every region.
         // Otherwise, clients could evict other keys by making up regions.
         if verified.is_ok() || self.region.required().is_some() {
-            self.cached.insert(cache_key, fresh.clone());
+            self.cached.insert((asked.access_key.to_owned(), asked.scope.clone()), fresh.clone());
         }
         let verified = verified?;
         check_token(fresh.token.as_ref(), asked.token)?;

@@ -148,7 +148,11 @@ pub struct Md5(#[cbor(with = "minicbor::bytes")] pub [u8; 16]);
 
 impl fmt::Display for Md5 {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:032x}", u128::from_be_bytes(self.0))
+        // A listing has 1,000 of these, and `{:032x}` takes several times as long.
+        const DIGITS: &[u8; 16] = b"0123456789abcdef";
+        let digits =
+            self.0.map(|byte| [byte >> 4, byte & 15].map(|half| DIGITS[usize::from(half)]));
+        f.write_str(str::from_utf8(digits.as_flattened()).map_err(|_| fmt::Error)?)
     }
 }
 

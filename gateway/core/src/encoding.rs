@@ -15,6 +15,11 @@ pub enum Slash {
     Encoded,
 }
 
+/// Returns whether a URI may contain this byte anywhere without encoding (RFC 3986, section 2.3).
+pub(crate) fn is_unreserved(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_' | b'~')
+}
+
 /// Percent-encodes everything except `A-Z a-z 0-9 - . _ ~`, with upper-case hexadecimal digits, as
 /// Signature Version 4 requires
 /// (<https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-header-based-auth.html>).
@@ -28,10 +33,7 @@ pub enum Slash {
 pub fn percent_encode(bytes: &[u8], slash: Slash) -> String {
     let mut out = String::with_capacity(bytes.len() + bytes.len() / 4);
     for &byte in bytes {
-        let plain = byte.is_ascii_alphanumeric()
-            || matches!(byte, b'-' | b'.' | b'_' | b'~')
-            || (byte == b'/' && slash == Slash::Kept);
-        if plain {
+        if is_unreserved(byte) || (byte == b'/' && slash == Slash::Kept) {
             out.push(char::from(byte));
         } else {
             const DIGITS: &[u8; 16] = b"0123456789ABCDEF";

@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use super::signature::{Scope, hash_to_hex, sha256_hex};
 use super::{ALGORITHM, AuthSource, PayloadMode, SignedRequest};
 use crate::dates::format_iso_basic;
-use crate::encoding::{Slash, percent_decode, percent_encode};
+use crate::encoding::{Slash, is_unreserved, percent_decode, percent_encode};
 use crate::request::RequestHead;
 
 /// How to treat non-ASCII bytes in headers.
@@ -27,21 +27,21 @@ pub fn canonical_request(head: &RequestHead, signed: &SignedRequest) -> String {
 
 /// Returns all canonical requests that a legitimate client may have signed, without duplicates. The
 /// usual form comes first.
-pub(super) fn canonical_variants(head: &RequestHead, signed: &SignedRequest) -> Vec<Vec<u8>> {
-    let mut variants: Vec<Vec<u8>> = Vec::with_capacity(1);
-    let ascii = head.headers.values().all(|value| value.as_bytes().is_ascii());
+pub(super) fn canonical_variants<'r>(
+    head: &'r RequestHead,
+    signed: &'r SignedRequest,
+    canonical_path: &'r str,
+) -> impl Iterator<Item = Vec<u8>> {
     // Some clients encode fewer characters than the rules require, and sign the path as they send
     // it.
-    let (encoded, raw) = (canonical_path(head), head.target.raw_path());
-    let paths = std::iter::once(encoded.as_str()).chain((encoded != raw).then_some(raw));
-    let texts: &[HeaderText] =
-        if ascii { &[HeaderText::Raw] } else { &[HeaderText::Raw, HeaderText::Latin1] };
-    for path in paths {
-        for text in texts {
-            variants.push(build(head, signed, path, *text));
-        }
-    }
-    variants
+    let raw_path = Some(head.target.raw_path()).filter(|raw| *raw != canonical_path);
+    let is_distinct = |text: &HeaderText| {
+        *text == HeaderText::Raw || head.headers.values().any(|value| !value.as_bytes().is_ascii())
+    };
+    std::iter::once(canonical_path).chain(raw_path).flat_map(move |path| {
+        let texts = [HeaderText::Raw, HeaderText::Latin1].into_iter().filter(is_distinct);
+        texts.map(move |text| build(head, signed, path, text))
+    })
 }
 
 /// Returns the string to sign: algorithm, time, scope and the hash of the canonical request.
@@ -58,24 +58,24 @@ fn build(head: &RequestHead, signed: &SignedRequest, path: &str, text: HeaderTex
         out.extend_from_slice(line.as_bytes());
         out.push(b'\n');
     }
-    let mut names: Vec<&str> = signed.signed_headers.iter().map(String::as_str).collect();
-    names.sort_unstable();
-    for name in &names {
-        write_header(&mut out, name, &signed.values(head, name), text);
+    for name in signed.signed_names() {
+        write_header(&mut out, name, signed.values(head, name), text);
     }
     out.push(b'\n');
-    out.extend_from_slice(names.join(";").as_bytes());
+    out.extend_from_slice(signed.signed_headers.as_bytes());
     out.push(b'\n');
     out.extend_from_slice(payload_text(signed.payload).as_bytes());
     out
 }
 
-fn canonical_path(head: &RequestHead) -> String {
-    match percent_decode(head.target.raw_path()) {
-        Ok(path) => percent_encode(path.as_bytes(), Slash::Kept),
-        // Unreachable: the path was already decoded when the head was parsed.
-        Err(_) => head.target.raw_path().to_owned(),
+pub(super) fn canonical_path(head: &RequestHead) -> Cow<'_, str> {
+    let raw = head.target.raw_path();
+    if raw.bytes().all(|byte| is_unreserved(byte) || byte == b'/') {
+        return raw.into();
     }
+    // Decoding cannot fail, because the path was already decoded when the head was parsed.
+    percent_decode(raw)
+        .map_or(raw.into(), |path| percent_encode(path.as_bytes(), Slash::Kept).into())
 }
 
 fn canonical_query(head: &RequestHead) -> String {
@@ -105,31 +105,43 @@ fn canonical_query(head: &RequestHead) -> String {
 }
 
 impl SignedRequest {
+    /// Returns the names of the signed headers, sorted.
+    pub(super) fn signed_names(&self) -> impl Iterator<Item = &str> {
+        self.signed_headers.split(';')
+    }
+
     /// Returns the values of a signed header, one for each occurrence. For a presigned URL, the
     /// value may be in the query.
-    pub(super) fn values<'h>(&self, head: &'h RequestHead, name: &str) -> Vec<&'h [u8]> {
-        let sent: Vec<_> =
-            head.headers.get_all(name).iter().map(|value| value.as_bytes()).collect();
-        match self.source {
-            AuthSource::Query { .. } if sent.is_empty() => {
-                head.header_in_query(name).map(str::as_bytes).into_iter().collect()
-            }
-            AuthSource::Query { .. } | AuthSource::Header => sent,
-        }
+    pub(super) fn values<'h>(
+        &self,
+        head: &'h RequestHead,
+        name: &str,
+    ) -> impl Iterator<Item = &'h [u8]> + use<'h> {
+        let mut sent = head.headers.get_all(name).iter().map(|value| value.as_bytes());
+        let first = sent.next().or_else(|| match self.source {
+            AuthSource::Query { .. } => head.header_in_query(name).map(str::as_bytes),
+            AuthSource::Header => None,
+        });
+        first.into_iter().chain(sent)
     }
 }
 
 /// Appends the line `name:value`. Values are trimmed, runs of spaces are collapsed to one, and
 /// multiple values are separated by commas.
-fn write_header(out: &mut Vec<u8>, name: &str, values: &[&[u8]], text: HeaderText) {
+fn write_header<'v>(
+    out: &mut Vec<u8>,
+    name: &str,
+    values: impl Iterator<Item = &'v [u8]>,
+    text: HeaderText,
+) {
     out.extend_from_slice(name.as_bytes());
     out.push(b':');
-    for (index, value) in values.iter().enumerate() {
+    for (index, value) in values.enumerate() {
         if index > 0 {
             out.push(b',');
         }
         let bytes: Cow<'_, [u8]> = match text {
-            HeaderText::Raw => Cow::Borrowed(*value),
+            HeaderText::Raw => Cow::Borrowed(value),
             HeaderText::Latin1 => {
                 let text: String = value.iter().map(|byte| char::from(*byte)).collect();
                 Cow::Owned(text.into_bytes())

@@ -2,7 +2,7 @@
 
 use types::{Millis, Timestamp};
 
-use super::canonical::{canonical_request, canonical_variants, string_to_sign};
+use super::canonical::{canonical_path, canonical_request, canonical_variants, string_to_sign};
 use super::{AuthSource, MAX_SKEW_MS, SignedRequest, SigningKey, Verified, hide_secrets};
 use crate::dates::{format_iso_basic, format_iso8601, format_scope_date};
 use crate::error::{S3Error, S3ErrorCode};
@@ -89,7 +89,7 @@ impl SignedRequest {
     /// Checks that all headers that S3 interprets are signed, and that all signed headers are
     /// present.
     fn check_signed_headers(&self, head: &RequestHead) -> Result<(), S3Error> {
-        let is_signed = |name: &str| self.signed_headers.iter().any(|signed| signed == name);
+        let is_signed = |name: &str| self.signed_names().any(|signed| signed == name);
         let must_be_signed = |name: &str| match name {
             "host" => true,
             // With header authentication, the payload hash is always signed, because it is the last
@@ -109,9 +109,10 @@ impl SignedRequest {
             return Err(S3Error::with_message(S3ErrorCode::AccessDenied, why)
                 .field("HeadersNotSigned", named));
         }
-        for (index, name) in self.signed_headers.iter().enumerate() {
-            let listed_before = self.signed_headers.iter().take(index).any(|other| other == name);
-            if listed_before || self.values(head, name).is_empty() {
+        let mut previous = None;
+        for name in self.signed_names() {
+            let is_repeated = previous.replace(name) == Some(name);
+            if is_repeated || self.values(head, name).next().is_none() {
                 return Err(self.mismatch(head));
             }
         }
@@ -123,7 +124,8 @@ impl SignedRequest {
     /// is never accepted.
     pub fn verify(&self, head: &RequestHead, key: &SigningKey) -> Result<Verified, S3Error> {
         let claimed = self.signature.ok_or_else(|| self.mismatch(head))?;
-        for canonical in canonical_variants(head, self) {
+        let path = canonical_path(head);
+        for canonical in canonical_variants(head, self, &path) {
             let expected = key.sign(&string_to_sign(self, &canonical));
             // `Signature` compares in constant time.
             if expected == claimed {

@@ -109,8 +109,8 @@ impl AuthRequest {
 pub struct SignedRequest {
     pub access_key: String,
     pub scope: Scope,
-    /// Lowercase header names, in the order given in the request.
-    pub signed_headers: Vec<String>,
+    /// Lowercase header names, sorted and separated by semicolons, as in the canonical request.
+    pub signed_headers: String,
     /// `None` if the signature is malformed, which verification reports as a mismatch.
     pub signature: Option<Signature>,
     pub signed_at: Timestamp,

@@ -160,15 +160,23 @@ pub(crate) fn parse_credential(
             }
         });
     }
-    Ok((access_key.to_owned(), Scope { service: service.to_owned(), ..Scope::s3(date, region) }))
+    Ok((
+        access_key.to_owned(),
+        Scope { date: date.to_owned(), region: region.to_owned(), service: service.to_owned() },
+    ))
 }
 
-fn parse_signed_headers(text: &str) -> Result<Vec<String>, &'static str> {
-    let names: Vec<String> = text.split(';').map(str::to_ascii_lowercase).collect();
-    if names.iter().any(String::is_empty) || names.len() > MAX_SIGNED_HEADERS {
+fn parse_signed_headers(text: &str) -> Result<String, &'static str> {
+    let text = text.to_ascii_lowercase();
+    if text.split(';').enumerate().any(|(at, name)| name.is_empty() || at >= MAX_SIGNED_HEADERS) {
         return Err("SignedHeaders contains an empty name or too many names");
     }
-    Ok(names)
+    if text.split(';').is_sorted() {
+        return Ok(text);
+    }
+    let mut names: Vec<&str> = text.split(';').collect();
+    names.sort_unstable();
+    Ok(names.join(";"))
 }
 
 /// Returns the time from `x-amz-date`, or from `Date` if that header is missing, together with its

@@ -50,11 +50,11 @@ impl Credentials<'_> {
         set(request.headers_mut(), DATE, format_iso_basic(now))?;
         set(request.headers_mut(), CONTENT_HASH, hex::encode(hash))?;
 
-        let names = [HOST, CONTENT_HASH, DATE].map(|name| name.as_str().to_owned());
+        let names = format!("{HOST};{CONTENT_HASH};{DATE}");
         let signed = SignedRequest {
             access_key: self.access_key.to_owned(),
             scope: Scope::s3(format_scope_date(now), self.region),
-            signed_headers: names.to_vec(),
+            signed_headers: names.clone(),
             signature: None,
             signed_at: now,
             source: AuthSource::Header,
@@ -69,7 +69,6 @@ impl Credentials<'_> {
         let text = string_to_sign(&signed, canonical_request(&head, &signed));
         let signature = SigningKey::derive(self.secret_key, &signed.scope).sign(&text).to_hex();
         let credential = format!("{}/{}", self.access_key, signed.scope);
-        let names = names.join(";");
         let authorization = format!(
             "{ALGORITHM} Credential={credential}, SignedHeaders={names}, Signature={signature}"
         );

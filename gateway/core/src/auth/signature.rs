@@ -2,6 +2,7 @@
 //! service. Debug output contains neither keys nor signatures.
 
 use std::fmt;
+use std::sync::Arc;
 
 use aws_lc_rs::digest::{SHA256, digest};
 use aws_lc_rs::hmac;
@@ -12,7 +13,7 @@ use zeroize::Zeroizing;
 use super::SERVICE;
 
 /// The credential scope, which limits where a signing key is valid.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Scope {
     /// Date in the form `yyyymmdd`.
     pub date: String,
@@ -34,11 +35,16 @@ impl fmt::Display for Scope {
 
 /// A signing key for a single credential scope.
 #[derive(Clone)]
-pub struct SigningKey(Zeroizing<[u8; 32]>);
+pub struct SigningKey {
+    bytes: Zeroizing<[u8; 32]>,
+    /// State of the HMAC after it has processed the key, which all signatures share.
+    prepared: Arc<hmac::Key>,
+}
 
 impl SigningKey {
     pub fn from_bytes(bytes: [u8; 32]) -> Self {
-        Self(Zeroizing::new(bytes))
+        let prepared = Arc::new(hmac::Key::new(hmac::HMAC_SHA256, &bytes));
+        Self { bytes: Zeroizing::new(bytes), prepared }
     }
 
     pub fn derive(secret: &str, scope: &Scope) -> Self {
@@ -46,15 +52,15 @@ impl SigningKey {
         let date = hmac_sha256(start.as_bytes(), scope.date.as_bytes());
         let region = hmac_sha256(&*date, scope.region.as_bytes());
         let service = hmac_sha256(&*region, scope.service.as_bytes());
-        Self(hmac_sha256(&*service, b"aws4_request"))
+        Self::from_bytes(*hmac_sha256(&*service, b"aws4_request"))
     }
 
     pub fn as_bytes(&self) -> &[u8; 32] {
-        &self.0
+        &self.bytes
     }
 
     pub(crate) fn sign(&self, text: &str) -> Signature {
-        Signature(*hmac_sha256(&*self.0, text.as_bytes()))
+        Signature(*tag(&self.prepared, text.as_bytes()))
     }
 }
 
@@ -112,7 +118,11 @@ pub struct Verified {
 }
 
 pub(crate) fn hmac_sha256(key: &[u8], text: &[u8]) -> Zeroizing<[u8; 32]> {
-    let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), text);
+    tag(&hmac::Key::new(hmac::HMAC_SHA256, key), text)
+}
+
+fn tag(key: &hmac::Key, text: &[u8]) -> Zeroizing<[u8; 32]> {
+    let tag = hmac::sign(key, text);
     let mut bytes = Zeroizing::new([0; 32]);
     bytes.iter_mut().zip(tag.as_ref()).for_each(|(to, from)| *to = *from);
     bytes

@@ -62,6 +62,13 @@ pub struct ListedObject {
     pub storage_class: Option<String>,
 }
 
+fn write_objects(out: &mut XmlOut, objects: &[ListedObject], encoding: NameEncoding) {
+    /// Typical length of an entry without its key and its owner, in bytes.
+    const ENTRY_BYTES: usize = 300;
+    out.reserve(objects.iter().map(|object| ENTRY_BYTES + object.key.len()).sum());
+    objects.iter().for_each(|object| object.write(out, encoding));
+}
+
 impl ListedObject {
     fn write(&self, out: &mut XmlOut, encoding: NameEncoding) {
         out.element("Contents", |out| {
@@ -152,7 +159,7 @@ impl ListObjectsResult<'_> {
             }
             write_scope(out, scope, "MaxKeys");
             out.value("IsTruncated", self.last.is_some());
-            self.listed.entries.iter().for_each(|object| object.write(out, scope.encoding));
+            write_objects(out, &self.listed.entries, scope.encoding);
             write_common_prefixes(out, &self.listed.common_prefixes, scope.encoding);
         })
     }
@@ -185,7 +192,7 @@ impl ListObjectsV2Result<'_> {
             out.value("KeyCount", self.listed.len());
             write_scope(out, scope, "MaxKeys");
             out.value("IsTruncated", self.next_token.is_some());
-            self.listed.entries.iter().for_each(|object| object.write(out, scope.encoding));
+            write_objects(out, &self.listed.entries, scope.encoding);
             write_common_prefixes(out, &self.listed.common_prefixes, scope.encoding);
         })
     }

@@ -33,6 +33,11 @@ impl XmlOut {
         self.0
     }
 
+    /// Allocates room for this many more bytes, so that a long document is not copied as it grows.
+    pub fn reserve(&mut self, bytes: usize) {
+        self.0.reserve(bytes);
+    }
+
     pub fn element(&mut self, name: &str, children: impl FnOnce(&mut Self)) {
         self.open(name);
         children(self);
@@ -57,6 +62,7 @@ impl XmlOut {
         self.close(name);
     }
 
+    #[inline]
     pub fn text(&mut self, name: &str, text: &str) {
         self.open(name);
         escape_into(&mut self.0, text);
@@ -97,12 +103,14 @@ impl XmlOut {
         escape_into(&mut self.0, text);
     }
 
+    #[inline]
     fn open(&mut self, name: &str) {
         self.0.push('<');
         self.0.push_str(name);
         self.0.push('>');
     }
 
+    #[inline]
     fn close(&mut self, name: &str) {
         self.0.push_str("</");
         self.0.push_str(name);
@@ -113,13 +121,23 @@ impl XmlOut {
 /// Length of `&#xffff;`, the longest escape.
 const MAX_ESCAPE: usize = 8;
 
+/// For each byte, whether it is an ASCII character that needs no escaping.
+const IS_PLAIN: [bool; 256] = {
+    let mut table = [false; 256];
+    let mut byte = b' ';
+    while byte <= b'~' {
+        table[byte as usize] = !matches!(byte, b'"' | b'&' | b'<' | b'>');
+        byte += 1;
+    }
+    table
+};
+
 /// Escapes text. Control characters become character references, as in S3. A key may contain
 /// them, and unescaped ones would make the document ill-formed.
 fn escape_into(out: &mut String, text: &str) {
     // Most text needs no escaping, so copy its plain prefix in one piece.
-    let is_plain =
-        |byte: &u8| matches!(byte, b' ' | b'!' | b'#'..=b'%' | b'\''..=b';' | b'=' | b'?'..=b'~');
-    let (plain, rest) = text.split_at(text.bytes().take_while(is_plain).count());
+    let plain = text.bytes().position(|byte| !IS_PLAIN[usize::from(byte)]).unwrap_or(text.len());
+    let (plain, rest) = text.split_at(plain);
     out.push_str(plain);
     for character in rest.chars() {
         match character {
