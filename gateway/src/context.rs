@@ -11,7 +11,7 @@ use gateway_core::{RequestHead, S3Error, S3ErrorCode, encryption};
 use om_api::{BucketRejected, Denied, DisplayUser, Om, Requester};
 use parking_lot::Mutex;
 use rpc::CallContext;
-use runtime::{Clock, Entropy};
+use runtime::{CallMetrics, Clock, Entropy};
 use types::{BucketPath, ObjectKey, RequestId};
 
 use crate::access_log::{AccessLogs, LogDetails};
@@ -47,6 +47,7 @@ pub(crate) struct Shared {
     pub(crate) uploads: UploadCache,
     pub(crate) owners: OwnerCache,
     pub(crate) audit: Arc<dyn AuditSink>,
+    pub(crate) metrics: CallMetrics,
     pub(crate) access_logs: Arc<AccessLogs>,
     /// Identifies this gateway in `x-amz-id-2`.
     pub(crate) host_id: String,

@@ -81,7 +81,7 @@ pub(crate) struct Exchange {
 impl Exchange {
     pub(crate) fn start(shared: &Arc<Shared>, request: &Request) -> Arc<Self> {
         let began = Instant::now();
-        let ids = CallIds::new(shared.entropy.u128());
+        let ids = CallIds::new(shared.entropy.request_id());
         let peer = request.extensions().get::<ConnectInfo<Peer>>().map(|ConnectInfo(peer)| *peer);
         let client = peer.map_or(UNKNOWN_CLIENT, |peer| {
             shared.config.trusted_proxies.client(peer, request.headers())

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use datanode_api::{BlockAccess, BlockClient};
 use gateway_core::request::Addressing;
 use om_api::Om;
-use runtime::{Clock, Entropy, Shutdown};
+use runtime::{CallMetricNames, CallMetrics, Clock, Entropy, Shutdown};
 use tokio::net::TcpListener;
 use tokio_rustls::rustls::ServerConfig;
 use tracing::{info, warn};
@@ -84,6 +84,11 @@ impl Gateway {
             entropy,
             authenticator,
             audit,
+            metrics: CallMetrics::new(CallMetricNames {
+                counter: "gateway_requests_total",
+                histogram: "gateway_request_seconds",
+                label: "operation",
+            }),
             access_logs: Arc::new(AccessLogs::new(config.access_logs.clone())),
             config,
         };

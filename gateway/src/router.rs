@@ -37,9 +37,8 @@ pub fn router(gateway: &Gateway) -> Router {
         .layer(CorsLayer);
     // Any path can be an object key, so axum's routes, which match path patterns, cannot tell these
     // services apart.
-    Router::new()
-        .fallback_service(Endpoints { s3: AuthenticationLayer.layer(S3Service) })
-        .layer(layers)
+    let endpoints = Endpoints { s3: AuthenticationLayer.layer(S3Service) };
+    Router::new().fallback_service(layers.service(endpoints))
 }
 
 /// Routes each request to its endpoint's service.

@@ -30,6 +30,7 @@ mod moves;
 mod notifications;
 mod oidc;
 mod policy_cache;
+mod row_cache;
 mod secrets;
 mod service;
 mod text_cache;

@@ -21,6 +21,11 @@ pub trait Entropy: Send + Sync + fmt::Debug {
         self.fill(&mut bytes);
         u128::from_le_bytes(bytes)
     }
+
+    /// Returns the random bits of a request id. Do not use them for secrets.
+    fn request_id(&self) -> u128 {
+        self.u128()
+    }
 }
 
 /// The operating system's random number generator, for ids, secrets and keys.
@@ -34,6 +39,11 @@ impl Entropy for SystemEntropy {
             reason = "without the system's entropy, ids are not unique and secrets can be guessed"
         )]
         SysRng.try_fill_bytes(bytes).expect("the operating system provides entropy");
+    }
+
+    /// Uses a generator that the operating system has seeded, which saves a system call.
+    fn request_id(&self) -> u128 {
+        rand::random()
     }
 }
 

@@ -1,8 +1,10 @@
-//! Infrastructure for every process: clocks, random numbers, shutdown and background services.
+//! Infrastructure for every process: clocks, random numbers, metrics, shutdown and background
+//! services.
 //!
 //! Core packages do not depend on this crate. Its components are injected into each role, so that
 //! simulations can substitute their own.
 
+mod call_metrics;
 mod clock;
 mod entropy;
 mod latest;
@@ -11,6 +13,7 @@ mod page_cache;
 mod reconcile;
 mod shutdown;
 
+pub use call_metrics::{CallMetricNames, CallMetrics};
 pub use clock::{Clock, ManualClock, SystemClock};
 pub use entropy::{Entropy, SeededEntropy, SystemEntropy};
 pub use latest::RecentRequests;

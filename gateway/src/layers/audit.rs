@@ -139,10 +139,7 @@ impl Records {
             None => "none",
         };
         let outcome = record.error.unwrap_or("ok");
-        metrics::counter!("gateway_requests_total", "operation" => operation, "outcome" => outcome)
-            .increment(1);
-        metrics::histogram!("gateway_request_seconds", "operation" => operation)
-            .record(spent.as_secs_f64());
+        self.exchange.shared.metrics.record(operation, outcome, spent);
         if let Some(entry) = self.access.take() {
             entry.finish(record.bytes_out);
         }

@@ -271,6 +271,14 @@ impl Identity {
         }
     }
 
+    /// Returns the total length of the requester's policies without those of a session, in bytes.
+    pub fn policy_text_length(&self) -> usize {
+        match self {
+            Self::Member(member) => member.policies.text_length(),
+            Self::User(_) | Self::Anonymous | Self::System | Self::LogDelivery(_) => 0,
+        }
+    }
+
     /// Returns whether this requester is `holder`, which is the root user or an IAM user of
     /// `account`.
     pub fn is_holder(&self, account: &UserId, holder: &CredentialHolder) -> bool {

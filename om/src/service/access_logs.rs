@@ -94,7 +94,7 @@ impl OmService {
 pub(super) fn only_the_owner(
     entry: &BucketAccess<'_>,
 ) -> Result<(), ReadError<api::SetBucketConfigRejected>> {
-    match &entry.identity {
+    match &*entry.identity {
         Identity::System => Ok(()),
         Identity::User(user) if user.is_admin || user.id == entry.bucket.owner => Ok(()),
         Identity::Member(member)

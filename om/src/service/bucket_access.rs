@@ -26,8 +26,8 @@ use super::calls::{
 /// A bucket opened for a request, with the context needed to authorize actions on it.
 #[derive(Debug)]
 pub(super) struct BucketAccess<'r> {
-    pub(super) identity: Identity,
-    pub(super) bucket: BucketRow,
+    pub(super) identity: Arc<Identity>,
+    pub(super) bucket: Arc<BucketRow>,
     pub(super) rules: Arc<BucketAccessRules>,
     account_block: PublicAccessBlock,
     pub(super) properties: RequestProperties<'r>,
@@ -329,10 +329,10 @@ impl OmService {
         no_such_bucket: impl FnOnce() -> R,
         expected_owner: impl FnOnce(&'r api::RequestContext) -> Option<&'r str>,
     ) -> Result<BucketAccess<'r>, ReadError<R>> {
-        let identity = self.identity(tables, by)?;
-        let Some(bucket) = find_bucket(tables, bucket)? else {
-            return Err(ReadError::Rejected(no_such_bucket()));
-        };
+        let identity = self.shared_identity(tables, by)?;
+        let bucket = self.buckets.get(tables, bucket, |tables| {
+            find_bucket(tables, bucket)?.ok_or_else(|| ReadError::Rejected(no_such_bucket()))
+        })?;
         let expected_owner = by.context().and_then(expected_owner);
         // The request may also identify the expected owner by account number, as in AWS.
         let is_named = |id: &&str| id.len() == 12 && bucket.owner.0 != **id;
@@ -352,7 +352,7 @@ impl OmService {
         let owner =
             looked_up.as_ref().or(identity.account().filter(|account| account.id == bucket.owner));
         let account_block = owner.and_then(|owner| owner.block).unwrap_or_default();
-        let is_weighed = rules.has_policy() || matches!(identity, Identity::Member(_));
+        let is_weighed = rules.has_policy() || matches!(*identity, Identity::Member(_));
         let resource_account = owner.filter(|_| is_weighed).map(|owner| owner.account_id());
         let properties = RequestProperties {
             expected_owner,

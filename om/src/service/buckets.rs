@@ -258,7 +258,7 @@ impl OmService {
                     api::BucketPurpose::ObjectLock => Action::GetBucketObjectLockConfiguration,
                 };
                 let entry = self.enter(tables, &request.by, &request.bucket, None, action)?;
-                Ok(show(entry.bucket, &mut Names::new(tables))?)
+                Ok(show(BucketRow::clone(&entry.bucket), &mut Names::new(tables))?)
             })
             .await
     }

@@ -1,7 +1,7 @@
 //! Code shared by all calls: proposal ids, retries and authorization.
 
 use std::future::Future;
-use std::time::Instant;
+use std::sync::Arc;
 
 use om_access::{AdminAction, Denied, Identity, RequestProperties, identify};
 use om_api as api;
@@ -14,6 +14,7 @@ use types::{BucketPath, RequestId, Timestamp};
 use super::OmService;
 use crate::convert::IntoCore;
 pub(super) use crate::log::{ReadError, call_error};
+use crate::row_cache::Cacheable;
 
 /// Type of a proposal. One client request can cause several calls with the same request id. The
 /// type distinguishes their proposals, so that each one gets its own reply.
@@ -168,6 +169,19 @@ pub(super) fn unauthorized<R: Refusal>(error: ReadError<Denied>) -> ReadError<R>
     error.map_rejection(R::denied)
 }
 
+impl Cacheable for Identity {
+    /// Temporary credentials are not cached, because they expire without a change to their rows.
+    fn weight(&self) -> Option<usize> {
+        self.is_permanent().then(|| self.policy_text_length())
+    }
+}
+
+impl Cacheable for BucketRow {
+    fn weight(&self) -> Option<usize> {
+        Some(0)
+    }
+}
+
 impl OmService {
     /// Resolves the requester's identity, provided that its credential is still valid.
     pub(super) fn identity<R: Refusal>(
@@ -175,12 +189,24 @@ impl OmService {
         tables: &dyn ReadTables,
         by: &api::Requester,
     ) -> Result<Identity, ReadError<R>> {
+        self.shared_identity(tables, by).map(Arc::unwrap_or_clone)
+    }
+
+    /// Like [`Self::identity`], but does not copy a cached identity.
+    pub(super) fn shared_identity<R: Refusal>(
+        &self,
+        tables: &dyn ReadTables,
+        by: &api::Requester,
+    ) -> Result<Arc<Identity>, ReadError<R>> {
         let now = self.clock.now();
-        let identity =
-            identify(tables, &by.into_core(), now, &self.policy_cache).map_err(unauthorized)?;
-        if let api::Requester::Signed { access_key, .. } = by {
-            self.key_uses.note(access_key, now);
-        }
+        let load = |tables: &dyn ReadTables| {
+            identify(tables, &by.into_core(), now, &self.policy_cache).map_err(unauthorized)
+        };
+        let api::Requester::Signed { access_key, secret_version, .. } = by else {
+            return load(tables).map(Arc::new);
+        };
+        let identity = self.identities.get(tables, &(access_key.clone(), *secret_version), load)?;
+        self.key_uses.note(access_key, now);
         Ok(identity)
     }
 
@@ -308,13 +334,6 @@ pub(super) fn outcome_label<T, R>(outcome: &Result<T, CallError<R>>) -> &'static
         Err(CallError::NotApplied(_)) => "not_applied",
         Err(CallError::Unknown(_)) => "unknown",
     }
-}
-
-/// Records a finished call in the metrics.
-pub(super) fn record(method: &'static str, outcome: &'static str, started: Instant) {
-    metrics::counter!("om_calls_total", "method" => method, "outcome" => outcome).increment(1);
-    metrics::histogram!("om_call_seconds", "method" => method)
-        .record(started.elapsed().as_secs_f64());
 }
 
 #[cfg(test)]

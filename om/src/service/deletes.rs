@@ -93,7 +93,7 @@ impl OmService {
             let look = |tables: &dyn ReadTables| {
                 let entry =
                     self.open::<api::BucketRejected>(tables, &request.by, &request.bucket)?;
-                let is_hopeless = matches!(entry.identity, Identity::Anonymous)
+                let is_hopeless = matches!(*entry.identity, Identity::Anonymous)
                     && !entry.authz().may_delete_some();
                 if is_hopeless { Err(denied(Denied::AccessDenied)) } else { Ok(Vec::new()) }
             };

@@ -39,14 +39,19 @@ use std::fmt;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
+use om_access::Identity;
 use om_api as api;
 use om_api::Om;
+use om_core::rows::BucketRow;
 use parking_lot::Mutex;
 use raft_node::Group;
 use rpc::{CallContext, CallError, Never};
-use runtime::{Clock, Entropy, RecentRequests, Reconcile, Reconcilers, Shutdown};
+use runtime::{
+    CallMetricNames, CallMetrics, Clock, Entropy, RecentRequests, Reconcile, Reconcilers, Shutdown,
+};
 use scm_api::Scm;
 use tables::StorageFault;
+use types::BucketPath;
 use types::{BlockLocation, RaftStatus};
 
 use crate::background::{
@@ -66,6 +71,7 @@ use crate::machine::OmMachine;
 use crate::moves::Moves;
 use crate::oidc::Oidc;
 use crate::policy_cache::PolicyCache;
+use crate::row_cache::RowCache;
 use crate::secrets::{SealError, SecretSeal, SigningKeys};
 use crate::{Config, ConfigError};
 pub use services::ServiceDirectory;
@@ -113,6 +119,10 @@ pub struct OmService {
     moves: Arc<Moves>,
     background: Reconcilers,
     digests: admin::Digests,
+    metrics: CallMetrics,
+    /// Identities by access key and version of its secret.
+    identities: RowCache<(api::AccessKeyId, u64), Identity>,
+    buckets: RowCache<BucketPath, BucketRow>,
     bucket_access_cache: BucketAccessCache,
     policy_cache: PolicyCache,
     key_uses: Arc<KeyUses>,
@@ -227,6 +237,13 @@ impl OmService {
             moves,
             background,
             digests: admin::Digests::default(),
+            metrics: CallMetrics::new(CallMetricNames {
+                counter: "om_calls_total",
+                histogram: "om_call_seconds",
+                label: "method",
+            }),
+            identities: RowCache::default(),
+            buckets: RowCache::default(),
             bucket_access_cache: BucketAccessCache::default(),
             policy_cache: PolicyCache::default(),
             key_uses,
@@ -256,7 +273,8 @@ macro_rules! methods {
                     Ok(()) => self.$method(cx, request).await,
                     Err(refused) => Err(CallError::NotApplied(refused)),
                 };
-                calls::record(stringify!($method), calls::outcome_label(&outcome), started);
+                let label = calls::outcome_label(&outcome);
+                self.metrics.record(stringify!($method), label, started.elapsed());
                 outcome
             })*
         }

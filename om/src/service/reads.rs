@@ -11,7 +11,6 @@ use om_core::sealed::Sealed;
 use om_core::sizes;
 use rpc::{CallContext, CallError};
 use scm_api::token::Access;
-use tables::StorageFault;
 use types::{BlockLocation, PartNumber, PipelineId};
 
 use super::OmService;
@@ -158,10 +157,16 @@ impl OmService {
                 if hides_tags {
                     row.body.attributes.tags.clear();
                 }
-                let info = api::ObjectInfo {
-                    ends,
-                    ..info(row, entry.bucket.versioning, request.wanted, &mut Names::new(tables))?
+                // Most objects belong to the requester, whose row has already been loaded.
+                let owner = match entry.identity.account() {
+                    Some(account) if account.id == row.head.owner => api::DisplayUser {
+                        id: account.id.clone(),
+                        display_name: account.display_name.clone(),
+                    },
+                    _ => Names::new(tables).show(&row.head.owner)?,
                 };
+                let info = info(row, entry.bucket.versioning, request.wanted, owner);
+                let info = api::ObjectInfo { ends, ..info };
                 let caller = entry.identity.caller().to_owned();
                 Ok(LookupResult {
                     info,
@@ -306,19 +311,19 @@ fn info(
     row: KeyRow,
     versioning: Versioning,
     wanted: api::BlockSelection,
-    names: &mut Names<'_>,
-) -> Result<api::ObjectInfo, StorageFault> {
+    owner: api::DisplayUser,
+) -> api::ObjectInfo {
     let KeyRow { head, body } = row;
     let (part, part_offset) = match wanted {
         api::BlockSelection::Part(number) => part(&head, &body, number),
         _ => (None, None),
     };
-    Ok(api::ObjectInfo {
+    api::ObjectInfo {
         object: head.object,
         size: head.size,
         etag: head.etag,
         last_modified: head.modified,
-        owner: names.show(&head.owner)?,
+        owner,
         version: head.shown_version(versioning),
         parts: u16::try_from(body.parts.len()).ok().filter(|parts| *parts > 0),
         part,
@@ -329,7 +334,7 @@ fn info(
         ends: None,
         attributes: body.attributes,
         storage_class: head.storage_class,
-    })
+    }
 }
 
 fn part(
