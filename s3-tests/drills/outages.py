@@ -54,12 +54,13 @@ def partitions(folder, binary, record, rounds):
                 healed = time.monotonic()
                 wait_until(lambda: load.writes_since(healed + 4) >= 20, 60, "writes without faults")
                 victim = wait_until(lambda: pipeline_leader(cluster), 30, "a pipeline has a leader")
-                at = time.monotonic()
+                at, dropped = time.monotonic(), faults[victim].dropped_sends
                 for name, fault in faults.items():
                     fault.drop_to(ports(faults.keys() - {victim} if name == victim else [victim]))
                 time.sleep(PARTITION_SECONDS)
                 for fault in faults.values():
                     fault.drop_to([])
+                assert faults[victim].dropped_sends > dropped, f"{victim} was not cut off"
                 wait_until(lambda: load.writes_since(at + PARTITION_SECONDS), 60, "writes resume")
                 record.add_outage("partition of a datanode", load.longest_gap(at))
         print(f"{load.verify()} keys are intact, {len(load.errors)} requests failed")

@@ -19,7 +19,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { CLOCK_OFFSET_MS, SYNC_ERROR, WRITE_ERROR, READ_ERROR, SYNC_DELAY_MS, IGNORE_SYNCS, FAIL_READS = 8, FAIL_CLOCK, DROPPED_PORTS = 12, DISK_PATH = 16, SLOTS = 32 };
+enum { CLOCK_OFFSET_MS, SYNC_ERROR, WRITE_ERROR, READ_ERROR, SYNC_DELAY_MS, IGNORE_SYNCS, FAIL_READS = 8, FAIL_CLOCK, DROPPED_SENDS, DROPPED_PORTS = 12, DISK_PATH = 16, SLOTS = 32 };
 
 static int64_t no_faults[SLOTS];
 static volatile int64_t *slots = no_faults;
@@ -110,7 +110,10 @@ static int is_dropped(int fd) {
     socklen_t size = sizeof peer;
     if (!slots[DROPPED_PORTS] || getpeername(fd, (struct sockaddr *)&peer, &size)) return 0;
     for (int slot = DROPPED_PORTS; slot < DISK_PATH; slot++) {
-        if (peer.sin_family == AF_INET && ntohs(peer.sin_port) == slots[slot]) return 1;
+        if (peer.sin_family == AF_INET && ntohs(peer.sin_port) == slots[slot]) {
+            __atomic_fetch_add(&slots[DROPPED_SENDS], 1, __ATOMIC_RELAXED);
+            return 1;
+        }
     }
     return 0;
 }

@@ -20,7 +20,7 @@ SOURCE = pathlib.Path(__file__).with_name("faults.c")
 
 # Slot numbers, the same as in faults.c.
 CLOCK_OFFSET_MS, SYNC_ERROR, WRITE_ERROR, READ_ERROR, SYNC_DELAY_MS, IGNORE_SYNCS = range(6)
-FAIL_READS, FAIL_CLOCK = 8, 9
+FAIL_READS, FAIL_CLOCK, DROPPED_SENDS = 8, 9, 10
 DROPPED_PORTS = 12
 DISK_PATH = 16
 SLOTS = 32
@@ -82,6 +82,11 @@ class Faults:
     def panic_in_next_request(self):
         """Makes the clock fail once during the next request. Rust's standard library then panics."""
         self.set(FAIL_CLOCK, 1)
+
+    @property
+    def dropped_sends(self):
+        """How many of the process's sends `drop_to` has dropped."""
+        return self.get(DROPPED_SENDS)
 
     def drop_to(self, ports):
         """Silently drops what the process sends to these TCP ports, as in a network partition."""
