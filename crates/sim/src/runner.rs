@@ -21,8 +21,8 @@ const EXPECTED_EVENTS: &str = "
     BadRead DroppedWrite FailedSync FailedWrite FlippedBit InterruptedSync LostMessage LostName
     LostPage NoSpace SlowSync TornPage FaultsInFirstStart RemovedMember
     datanode_blocks_fetched datanode_containers_fetched om_sessions_expired_total
-    CheckedCommit CheckedCreation CheckedLeaks CheckedListing CheckedObject CheckedReplicas
-    CheckedRows CheckedUpgrade CheckedUpload CheckedVersion";
+    CheckedCommit CheckedCreation CheckedLeaks CheckedListing CheckedObject CheckedQuota
+    CheckedReplicas CheckedRows CheckedUpgrade CheckedUpload CheckedVersion";
 
 /// Options that determine, together with the seed, what happens in a simulation.
 #[derive(Debug, Clone, Args)]

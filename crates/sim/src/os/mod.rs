@@ -11,6 +11,7 @@
 //! Threads outside of the simulation, such as the main thread before [`run`], use the real
 //! functions.
 
+mod allocator;
 mod context;
 mod disk;
 mod files;

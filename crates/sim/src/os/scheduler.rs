@@ -103,6 +103,11 @@ pub(super) fn current_thread() -> Option<ThreadId> {
     (ME.get() != OUTSIDE && !IN_STATE.get()).then(|| ThreadId(ME.get()))
 }
 
+/// Returns whether the calling thread belongs to the simulation, so that no other one is running.
+pub(super) fn is_simulated() -> bool {
+    ME.get() != OUTSIDE
+}
+
 /// Accesses the state of the simulation. During the call, the thread uses the real operating
 /// system.
 pub(super) fn with<T>(access: impl FnOnce(&mut State) -> T) -> T {

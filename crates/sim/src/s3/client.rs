@@ -183,7 +183,7 @@ impl Client {
     }
 
     pub(crate) async fn create_buckets(&self) -> Result<(), String> {
-        for bucket in ["/plain", "/versioned"] {
+        for bucket in ["/plain", "/versioned", &format!("/{}", super::Quota::BUCKET)] {
             if self.call("HEAD", bucket).await.is_err() {
                 self.call("PUT", bucket).await?;
             }

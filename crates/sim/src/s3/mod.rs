@@ -7,6 +7,7 @@ mod commits;
 mod listing;
 mod multipart;
 mod objects;
+mod quota;
 mod registers;
 mod versions;
 
@@ -16,6 +17,7 @@ use std::time::Duration;
 pub(crate) use archive::Archive;
 use async_trait::async_trait;
 pub(crate) use client::{ACCESS_KEY, Client, SECRET_KEY};
+pub(crate) use quota::Quota;
 use runtime::Shutdown;
 use tokio::task::JoinSet;
 
@@ -34,7 +36,7 @@ pub(crate) struct Workloads(JoinSet<Box<dyn Workload>>);
 impl Workloads {
     /// Starts all workloads, each at a pace that the seed chooses. They run until `stop` starts.
     pub(crate) fn start(client: &Arc<Client>, archive: Option<Archive>, stop: &Shutdown) -> Self {
-        let all: [(Box<dyn Workload>, u64); 9] = [
+        let all: [(Box<dyn Workload>, u64); 10] = [
             (Box::new(registers::Registers::new(0)), 1),
             (Box::new(registers::Registers::new(1)), 1),
             (Box::new(registers::Registers::new(2)), 1),
@@ -44,6 +46,7 @@ impl Workloads {
             (Box::<registers::CreateOnce>::default(), 8),
             (Box::<multipart::Multipart>::default(), 8),
             (Box::<commits::Commits>::default(), 8),
+            (Box::new(Quota), 12),
         ];
         let mut tasks = JoinSet::new();
         let archive = archive.map(|archive| (Box::new(archive) as Box<dyn Workload>, 20));

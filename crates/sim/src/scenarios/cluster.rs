@@ -5,11 +5,14 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use om_api::{AccessKeyId, DisplayUser, EnsureUser, KeyPair, Om, OmClient, SecretKey, UserId};
+use om_api::{
+    AccessKeyId, DisplayUser, EnsureUser, KeyPair, Om, OmClient, Requester, SecretKey,
+    SetBucketQuota, SigningKeyRequest, UserId,
+};
 use raft_node::Core;
 use rpc::{LeaderCaller, PeerRole};
 use runtime::Shutdown;
-use types::Endpoint;
+use types::{BucketName, BucketPath, Endpoint};
 
 use super::inspector::Inspector;
 use super::upgrade::SavedDisks;
@@ -22,7 +25,7 @@ use crate::os::{self, Power};
 use crate::process::Probe;
 use crate::roles::node::{Deployment, GroupMember, Node, Role};
 use crate::roles::{TIMEOUT, context};
-use crate::s3::{self, Archive, Client, Workloads};
+use crate::s3::{self, Archive, Client, Quota, Workloads};
 
 /// Duration of the faults during the first start, which one seed in four has.
 const FIRST_START: Duration = Duration::from_secs(3);
@@ -187,6 +190,7 @@ async fn start(
     eventually(cluster, "start", SERVES_WITHIN, async || {
         create_user(&inspector.deployment).await?;
         client.create_buckets().await?;
+        set_quota(&inspector.deployment).await?;
         client.check_service().await
     })
     .await
@@ -269,6 +273,23 @@ async fn eventually(
         }
         tokio::time::sleep(Duration::from_secs(1) + waited / 3).await;
     }
+}
+
+async fn set_quota(deployment: &Deployment) -> Result<(), String> {
+    let name = BucketName::parse(Quota::BUCKET).map_err(|error| error.to_string())?;
+    let connector = deployment.network.connect(&Endpoint("admin".to_owned()), PeerRole::Gateway);
+    let om = OmClient(Arc::new(LeaderCaller::new(&*connector, &deployment.oms)));
+    let access_key = AccessKeyId(s3::ACCESS_KEY.to_owned());
+    // Only the version of the secret is needed, so any scope will do.
+    let [date, region, service] = ["20260101", "us-east-1", "s3"].map(str::to_owned);
+    let scope = SigningKeyRequest { access_key: access_key.clone(), date, region, service };
+    let key = om.signing_key(context(), scope).await.map_err(|error| error.to_string())?;
+    let request = SetBucketQuota {
+        by: Requester::signed(access_key, key.secret_version),
+        bucket: BucketPath::in_s3v(name),
+        quota: om_api::Quota { bytes: None, objects: Some(Quota::MAX_OBJECTS) },
+    };
+    om.set_bucket_quota(context(), request).await.map(drop).map_err(|error| error.to_string())
 }
 
 async fn create_user(deployment: &Deployment) -> Result<(), String> {

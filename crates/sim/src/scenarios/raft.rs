@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use rpc::{LeaderCaller, PeerRole};
+use rpc::{Connect, LeaderCaller, PeerRole};
 use types::Endpoint;
 
 use super::group::{self, GroupUnderTest};
@@ -19,6 +19,11 @@ pub(crate) async fn run(dir: &Path, plan: &Plan) -> Report {
     let group = GroupUnderTest::new("member", members, dir, &network, &RegistersRole);
     let connector = network.connect(&Endpoint("client:1".to_owned()), PeerRole::Gateway);
     let client = |_| RegistersClient(Arc::new(LeaderCaller::new(&*connector, &group.endpoints)));
-    let store = Arc::new(AnyOf((0..1 + os::below(16)).map(client).collect()));
+    let mut clients: Vec<_> = (0..1 + os::below(16)).map(client).collect();
+    if os::below(2) == 0 {
+        // These clients never learn of a new leader, so they also reach one that was replaced.
+        clients.extend(group.endpoints.iter().map(|one| RegistersClient(connector.caller(one))));
+    }
+    let store = Arc::new(AnyOf(clients));
     group::test(group, network, violations, store, plan).await
 }
