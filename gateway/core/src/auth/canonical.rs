@@ -58,7 +58,10 @@ fn build(head: &RequestHead, signed: &SignedRequest, path: &str, text: HeaderTex
         out.extend_from_slice(line.as_bytes());
         out.push(b'\n');
     }
-    for name in signed.signed_names() {
+    // A request with a repeated name is refused, but the error shows its canonical request. Write
+    // each header only once, so that a stranger cannot multiply a large value.
+    let mut previous = None;
+    for name in signed.signed_names().filter(|name| previous.replace(*name) != Some(*name)) {
         write_header(&mut out, name, signed.values(head, name), text);
     }
     out.push(b'\n');

@@ -16,6 +16,8 @@ use crate::request::RequestHead;
 const MAX_ACCESS_KEY: usize = 128;
 /// Maximum number of signed headers, equal to the maximum number of headers in a request.
 const MAX_SIGNED_HEADERS: usize = 256;
+/// Maximum length of the list of signed headers. S3 has the same limit for all headers together.
+const MAX_SIGNED_HEADERS_BYTES: usize = 8 << 10;
 
 pub(crate) const NOT_SUPPORTED: &str =
     "The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.";
@@ -167,6 +169,9 @@ pub(crate) fn parse_credential(
 }
 
 fn parse_signed_headers(text: &str) -> Result<String, &'static str> {
+    if text.len() > MAX_SIGNED_HEADERS_BYTES {
+        return Err("SignedHeaders is too long");
+    }
     let text = text.to_ascii_lowercase();
     if text.split(';').enumerate().any(|(at, name)| name.is_empty() || at >= MAX_SIGNED_HEADERS) {
         return Err("SignedHeaders contains an empty name or too many names");

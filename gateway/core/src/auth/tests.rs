@@ -217,6 +217,22 @@ fn each_kind_of_invalid_authorization_header_has_its_error() {
 }
 
 #[test]
+fn a_stranger_cannot_multiply_the_work_with_the_list_of_signed_headers() {
+    let with_names = |names: &str| {
+        let head = with_authorization(|text| text.replace("host;", &format!("{names}host;")));
+        with_header(head, "a", &"v".repeat(1000))
+    };
+    let repeated = with_names(&"a;".repeat(200));
+    let Ok(AuthRequest::Signed(signed)) = parse(&repeated, AcceptedSignatures::V4) else {
+        panic!("the header is well-formed");
+    };
+    assert!(canonical_request(&repeated, &signed).len() < 2000);
+    assert_eq!(refusal(&repeated, signed.signed_at), S3ErrorCode::SignatureDoesNotMatch);
+    let long = with_names(&format!("{};", "a".repeat(9000)));
+    assert_eq!(refusal(&long, signed.signed_at), S3ErrorCode::AuthorizationHeaderMalformed);
+}
+
+#[test]
 fn every_amz_header_must_be_signed() {
     for name in [
         "x-amz-copy-source",

@@ -121,7 +121,7 @@ impl XmlOut {
 /// Length of `&#xffff;`, the longest escape.
 const MAX_ESCAPE: usize = 8;
 
-/// For each byte, whether it is an ASCII character that needs no escaping.
+/// Lookup table of the ASCII characters that need no escaping.
 const IS_PLAIN: [bool; 256] = {
     let mut table = [false; 256];
     let mut byte = b' ';
