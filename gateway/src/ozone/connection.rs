@@ -182,9 +182,8 @@ impl Connection {
         loop {
             let next = tokio::select! {
                 next = timeout(IDLE_TIMEOUT, read.read_u32()) => next,
-                () = self.slot.must_close(), if calls.available_permits() == MAX_CALLS => {
-                    return Ok(());
-                }
+                // Only a connection without calls in progress is evicted.
+                () = self.slot.must_close() => return Ok(()),
                 () = responses.closed() => return Ok(()),
                 () = self.shutdown.started() => return Ok(()),
             };
