@@ -1,8 +1,9 @@
 //! Cache of effective policies, so that requests do not have to parse them.
 //!
 //! Cached policies are validated against the account row, which stores the log index of the last
-//! policy change. Each request reads that row from the same snapshot as its other rows, so changes
-//! take effect as soon as they are applied, even across a failover.
+//! policy change. Each request checks that row in the same snapshot as its other rows, so changes
+//! take effect as soon as they are applied, even across a failover. Every change to a policy must
+//! therefore rewrite the account row. Cached identities ([`crate::row_cache`]) rely on this, too.
 
 use std::sync::Arc;
 

@@ -2,7 +2,7 @@
 //!
 //! An entry records which tables its value was read from, and the log index of each table's last
 //! change. A request uses the entry only if its own snapshot has the same indexes. It therefore
-//! gets the value that it would have read itself, also after a failover.
+//! gets the value that it would have read itself, even after a failover.
 
 use std::cell::RefCell;
 use std::fmt;

@@ -271,7 +271,7 @@ impl Identity {
         }
     }
 
-    /// Returns the total length of the requester's policies without those of a session, in bytes.
+    /// Returns the total length of the requester's policies in bytes, excluding session policies.
     pub fn policy_text_length(&self) -> usize {
         match self {
             Self::Member(member) => member.policies.text_length(),

@@ -252,7 +252,7 @@ fn put_in_stack(
     let at = version_key(bucket, key, sequence);
     // A key has only one version with this sequence number. Replacing a version would leak its
     // blocks.
-    debug_assert!(tables.get(VERSIONS, &at)?.is_none(), "{key} has two versions at {sequence:?}");
+    assert!(tables.get(VERSIONS, &at)?.is_none(), "{key} has two versions at {sequence:?}");
     if row.version().is_null() {
         let null_at = key_key(bucket, key);
         // The caller has removed the previous null version.
@@ -351,7 +351,7 @@ fn promote(
             let at = key_key(bucket, key);
             // A version is promoted only if the key has no current object. If there were one,
             // replacing its row would leak its blocks.
-            debug_assert!(tables.get(KEYS, &at)?.is_none(), "{key} already has a current version");
+            assert!(tables.get(KEYS, &at)?.is_none(), "{key} already has a current version");
             rows::put(tables, KEYS, &at, &row);
         }
     }
@@ -371,7 +371,7 @@ pub(crate) fn rewrite(
     }
     let at = version_key(bucket, key, row.head.sequence);
     // The command read this version before changing it.
-    debug_assert!(tables.get(VERSIONS, &at)?.is_some(), "{} does not exist", row.head.object);
+    assert!(tables.get(VERSIONS, &at)?.is_some(), "{} does not exist", row.head.object);
     rows::put(tables, VERSIONS, &at, &VersionRow::Object(row));
     Ok(())
 }

@@ -16,11 +16,11 @@ pub(super) struct Layers<'a> {
     pub(super) pinned: &'a Pinned,
     pub(super) stats: &'a Stats,
     pub(super) faults: &'a Faults,
-    /// `None` if the overlays include changes that have no log index yet.
+    /// Last change of each table. `None` if the overlays have changes without a log index.
     pub(super) last_changes: Option<&'a LastChanges>,
 }
 
-/// For each table id, a log index after which the table has not changed.
+/// Log index after which a table has not changed, by table id.
 pub(super) type LastChanges = [u64; 256];
 
 impl ReadTables for Layers<'_> {

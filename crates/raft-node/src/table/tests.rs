@@ -125,6 +125,11 @@ fn the_last_change_of_a_table_moves_whenever_its_rows_may_differ() {
     });
     machine.flush().expect("flushes");
     assert_eq!(machine.read(last_changes), [Some(2), Some(1)]);
+    let other_dir = TempDir::new().expect("a folder");
+    let follower = open(&other_dir);
+    apply(&follower, 1, None, "put 1 a 1\nput 2 a 1");
+    transfer(&machine, &follower);
+    assert_eq!(follower.read(last_changes), [Some(2), Some(2)]);
     drop(machine);
     assert_eq!(open(&dir).read(last_changes), [Some(2), Some(2)]);
 }

@@ -36,7 +36,7 @@ impl OpenSession {
         let Session { object, bucket, opened } = self.session;
         let key = session_key(object);
         // Each write gets its own id from `ReserveIds`. Replacing a session would leak its blocks.
-        debug_assert!(tables.get(OPEN_KEYS, &key)?.is_none(), "duplicate session id {object}");
+        assert!(tables.get(OPEN_KEYS, &key)?.is_none(), "duplicate session id {object}");
         let row = SessionRow {
             bucket,
             opened,

@@ -324,7 +324,7 @@ pub(crate) fn rewrite(
         .ok_or_else(|| malformed(KEYS, "an existing object has no parent directory"))?;
     // The command has already read this row. If it were missing, the write would create an object
     // that does not count towards the quota and may refer to freed blocks.
-    debug_assert!(tables.get(KEYS, &at)?.is_some(), "{} does not exist", row.head.object);
+    assert!(tables.get(KEYS, &at)?.is_some(), "{} does not exist", row.head.object);
     rows::put(tables, KEYS, &at, row);
     Ok(())
 }
