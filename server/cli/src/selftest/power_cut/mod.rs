@@ -31,7 +31,7 @@ pub(super) enum PowerCut {
     DidNotHappen,
     /// All records are present, but the machine has not restarted since they were written.
     NoRestart,
-    /// All records up to `last` are present, but the user has not supplied `--last-seen`.
+    /// All records up to `last` are present, but `--last-seen` is missing or much too low.
     Unconfirmed {
         last: u64,
     },
@@ -138,8 +138,9 @@ fn evaluate(found: &StoredRecords, boot: u64, last_seen: Option<u64>) -> PowerCu
     }
     match last_seen {
         _ if found.boot == boot => PowerCut::NoRestart,
-        Some(last_seen) => PowerCut::Survived { last_seen },
-        None => PowerCut::Unconfirmed { last: last(&found.log).min(last(&found.data)) },
+        // A much lower number lacks a digit, and would hide the loss of the last records.
+        Some(last_seen) if last_seen >= highest / 5 => PowerCut::Survived { last_seen },
+        Some(_) | None => PowerCut::Unconfirmed { last: last(&found.log).min(last(&found.data)) },
     }
 }
 
@@ -191,6 +192,7 @@ mod tests {
         let found = found(1..=100, 1..=100);
         let evaluate = |last_seen| evaluate(&found, NEXT_BOOT, last_seen);
         assert_eq!(evaluate(None), PowerCut::Unconfirmed { last: 100 });
+        assert_eq!(evaluate(Some(10)), PowerCut::Unconfirmed { last: 100 });
         assert_eq!(evaluate(Some(98)), PowerCut::Survived { last_seen: 98 });
         assert_eq!(evaluate(Some(100)), PowerCut::Survived { last_seen: 100 });
         assert_eq!(evaluate(Some(101)), PowerCut::Lost { missing: 101, confirmed: 101 });
