@@ -90,8 +90,9 @@ help:
 console:
 	@server/console/scripts/build.sh
 
-release: console
-	@test -x $(RELEASE) || echo 'The first build compiles about 230 libraries and takes 10 to 20 minutes on two slow cores.'
+release:
+	@test -x $(RELEASE) || echo 'The first build compiles about 230 libraries and takes 7 to 15 minutes on two cores.'
+	@$(MAKE) --no-print-directory console
 	cargo build --release --locked -p server
 
 run: release
