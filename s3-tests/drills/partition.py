@@ -114,7 +114,8 @@ def run(cluster, record, placed, rounds, away, resume_limit):
         for _ in range(rounds):
             for fault in ("all machines", "the other members", "one other member"):
                 wait_for_writes()
-                machine = placed[cluster.wait_leader("om")]
+                leader = cluster.wait_leader("om")
+                machine = placed[leader]
                 others = sorted({other.address for other in placed.values()} - {machine.address})
                 cut = {
                     "all machines": [*others, GATEWAYS],
@@ -126,6 +127,9 @@ def run(cluster, record, placed, rounds, away, resume_limit):
                 time.sleep(away)
                 wait_for_writes()
                 record.add_outage(f"OM leader cut off from {fault}", load.longest_gap(at))
+                if fault != "one other member":
+                    # A leader that keeps its role was not cut off.
+                    cluster.wait_leader("om", other_than=leader)
                 machine.blackhole("delete", cut)
                 time.sleep(away)
     wait_replicas(cluster)

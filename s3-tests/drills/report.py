@@ -4,7 +4,6 @@ import collections
 import datetime
 import re
 import statistics
-import subprocess
 import textwrap
 import tomllib
 
@@ -159,17 +158,15 @@ def porcupine(programs, obstacle):
 
 
 def render(sim, server, drill_names, porcupine_obstacle=None, findings_file=FINDINGS):
-    describe = ["git", "describe", "--always", "--dirty"]
-    commit = subprocess.run(describe, cwd=ROOT, text=True, capture_output=True).stdout.strip()
-    builds = [[one.program.name, one.build] for one in (sim, server)]
+    builds = [[one.program.name, f"`{one.commit}`", one.build] for one in (sim, server)]
     parts = [
         "# Durability report",
         paragraph(
-            f"""`make prove` wrote this page on {datetime.date.today()}, at commit
-            `{commit or "unknown"}`. A seed repeats its events only with the same build.
+            f"""`make prove` wrote this page on {datetime.date.today()}. A seed repeats its events
+            only with a build of the same commit.
             [Simulation](simulation.md) explains the tests and what they leave out."""
         ),
-        table(["program", "start of its SHA-256"], builds),
+        table(["program", "commit", "start of its SHA-256"], builds),
         *simulations(sim),
         *findings(findings_file),
         *drills(server, drill_names),

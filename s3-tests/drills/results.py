@@ -19,6 +19,7 @@ class Results:
         self.build = hashlib.sha256(program.read_bytes()).hexdigest()[:12]
         self.folder = folder.absolute() / f"{program.name}-{self.build}"
         self.folder.mkdir(parents=True, exist_ok=True)
+        self.commit = first_commit(self.folder / "commit")
         self._lock = threading.Lock()
         self._file = self.folder / "results.jsonl"
         with open(self._file, "a+b") as file:
@@ -46,6 +47,14 @@ class Results:
 
     def has_failures(self):
         return not all(result["passed"] for result in self._results.values())
+
+
+def first_commit(path):
+    """Returns the commit that was checked out when a build first ran, and saves it in `path`."""
+    if not path.exists():
+        describe = ["git", "describe", "--always", "--dirty"]
+        path.write_text(subprocess.run(describe, cwd=ROOT, text=True, capture_output=True).stdout)
+    return path.read_text().strip() or "unknown"
 
 
 def execute(command, timeout=None, cleans_up=False, cwd=ROOT / "s3-tests"):

@@ -85,7 +85,7 @@ class Faults:
 
     @property
     def dropped_sends(self):
-        """How many of the process's sends `drop_to` has dropped."""
+        """Number of sends that `drop_to` has dropped."""
         return self.get(DROPPED_SENDS)
 
     def drop_to(self, ports):
