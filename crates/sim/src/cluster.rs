@@ -26,10 +26,11 @@ pub(crate) struct Machine {
     /// Whether faults may destroy synced data on this machine. Only one machine of each role is
     /// expendable, because no cluster survives the loss of a majority's data.
     pub(crate) is_expendable: bool,
+    pub(crate) uses_disk: bool,
     pub(crate) has_blocks: bool,
     /// Whether a fault may have damaged blocks on this machine.
     pub(crate) has_bad_data: bool,
-    /// Whether a bit has flipped in the log. If the process then exits, an operator wipes the disk.
+    /// Whether a bit has flipped in the log. If the process reports it, an operator wipes the disk.
     pub(crate) has_damaged_log: bool,
     /// Asks the leader of this machine's Raft group to remove it. `None` if it is not a member.
     pub(crate) leave_group: Option<Box<dyn Fn()>>,
@@ -75,6 +76,7 @@ impl Machine {
             process: None,
             is_excused: false,
             is_expendable: false,
+            uses_disk: true,
             has_blocks: false,
             has_bad_data: false,
             has_damaged_log: false,
@@ -95,16 +97,26 @@ impl Machine {
         }
     }
 
+    /// Kills the process. A machine whose process has already ended can still lose its power.
     pub(crate) fn kill(&mut self, network: &Network, power: Power) {
-        if let Some(process) = self.process.take() {
-            process.kill();
-            network.detach(&self.endpoint);
-            self.disk.restart(power);
-            if power == Power::Lost && Bug::WipedMember.is_planted() {
-                self.disk.wipe();
-            }
+        let process = self.process.take();
+        process.iter().for_each(Process::kill);
+        match power {
+            Power::Kept if process.is_none() => return,
+            Power::Kept => network.detach(&self.endpoint),
+            Power::Lost => network.power_off(&self.endpoint),
+        }
+        self.disk.restart(power);
+        if power == Power::Lost && Bug::WipedMember.is_planted() {
+            self.disk.wipe();
         }
     }
+}
+
+/// Returns whether a process has exited because of damage in its log, either at its start or when
+/// it read an entry later.
+fn reports_damaged_log(reason: &str) -> bool {
+    ["Damaged", "damaged", "when Read Logs"].iter().any(|sign| reason.contains(sign))
 }
 
 impl Cluster {
@@ -114,8 +126,10 @@ impl Cluster {
         let mut ended = Vec::new();
         for (at, machine) in self.machines.iter_mut().enumerate() {
             let Some(process) = &machine.process else { continue };
+            let found_damage = machine.has_damaged_log
+                && process.end().is_some_and(|why| reports_damaged_log(&why));
             let (why, is_expected) = match process.end() {
-                Some(why) => (why, machine.is_excused || machine.has_damaged_log),
+                Some(why) => (why, machine.is_excused || found_damage),
                 None if os::is_alive(process.pid) => continue,
                 None => ("killed by a fault".to_owned(), true),
             };
@@ -124,9 +138,9 @@ impl Cluster {
             } else {
                 self.violations.add(format!("{} exited unexpectedly: {why}", machine.endpoint));
             }
-            let has_exited = process.end().is_some_and(|why| why != STOPPED);
             machine.kill(&self.network, Power::Kept);
-            if has_exited && std::mem::take(&mut machine.has_damaged_log) {
+            if found_damage {
+                machine.has_damaged_log = false;
                 machine.disk.wipe();
             }
             ended.push(at);

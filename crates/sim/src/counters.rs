@@ -31,6 +31,11 @@ pub(crate) fn has_found_damage(machine: &str) -> bool {
     DAMAGED.lock().contains(machine)
 }
 
+/// Returns how many damaged blocks all datanodes have found.
+pub(crate) fn damaged_blocks() -> u64 {
+    counter(DAMAGED_BLOCKS).load(Ordering::Relaxed)
+}
+
 fn counter(name: &str) -> Arc<AtomicU64> {
     Arc::clone(COUNTERS.lock().entry(name.to_owned()).or_default())
 }

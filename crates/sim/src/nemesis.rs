@@ -64,8 +64,20 @@ impl Fault {
         )
     }
 
+    fn needs_disk(self) -> bool {
+        matches!(
+            self,
+            Self::SlowDisk
+                | Self::SyncError
+                | Self::WriteError
+                | Self::FullDisk
+                | Self::PowerCutInSync
+        )
+    }
+
     fn can_hit(self, machine: &Machine) -> bool {
-        machine.is_running()
+        (machine.is_running() || self == Self::PowerCut)
+            && (machine.uses_disk || !self.needs_disk())
             && (machine.is_expendable || !self.is_destructive())
             && (machine.has_blocks || !self.damages_blocks())
             && (machine.leave_group.is_some() || self != Self::RemoveMember)
@@ -78,7 +90,8 @@ enum End {
     Start(usize),
     /// Restarts a process that is running.
     Restart(usize),
-    Links,
+    /// Restores the links with this [`Link::fault`].
+    Links(u64),
     Disk(usize),
     Clock(usize),
 }
@@ -239,6 +252,7 @@ impl Nemesis {
             Fault::SlowNetwork => Link { delay: millis(10..400), ..Link::default() },
             _ => Link { is_cut: true, ..Link::default() },
         };
+        let link = Link { fault: self.injected, ..link };
         for other in cluster.machines.iter().map(|machine| &machine.endpoint) {
             // Leave some links intact, so that the partition is partial.
             if other == me || os::below(5) == 0 {
@@ -251,7 +265,9 @@ impl Nemesis {
                 cluster.network.set(me, other, link);
             }
         }
-        self.end_later(millis(100..10_000), End::Links);
+        // Some faults last long enough for the SCM to declare a running datanode dead.
+        let length = if os::below(8) == 0 { 9000..20_000 } else { 100..5000 };
+        self.end_later(millis(length), End::Links(link.fault));
     }
 
     fn break_disk(&mut self, cluster: &mut Cluster, at: usize, fault: Fault) {
@@ -277,7 +293,7 @@ fn end(cluster: &mut Cluster, end: End) {
             cluster.machines[at].kill(&cluster.network, Power::Kept);
             cluster.machines[at].start();
         }
-        End::Links => cluster.network.heal(),
+        End::Links(fault) => cluster.network.heal(fault),
         End::Disk(at) => cluster.machines[at].disk.heal(),
         End::Clock(at) => {
             if let Some(process) = &cluster.machines[at].process {

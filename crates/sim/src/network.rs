@@ -2,11 +2,12 @@
 //!
 //! It delivers whole messages, not bytes: one request and one response per call. Messages are
 //! delayed and can be reordered. A cut link drops them, in one or both directions. As with TCP,
-//! callers notice immediately if a process dies, but they notice a cut link only after a timeout.
+//! callers notice immediately if a process dies, but they notice a cut link or a power failure only
+//! after a timeout.
 //!
 //! Blocks travel over streams of bytes instead. A stream repeats lost data, as TCP does.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -38,6 +39,8 @@ const WINDOW: usize = 96 << 10;
 /// Condition of a link in one direction.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Link {
+    /// Number of the fault that has caused this condition.
+    pub(crate) fault: u64,
     pub(crate) is_cut: bool,
     /// Percentage of messages that are lost.
     pub(crate) loss: u64,
@@ -52,6 +55,8 @@ pub(crate) struct Network(Arc<Mutex<State>>);
 struct State {
     hosts: BTreeMap<Endpoint, Host>,
     links: BTreeMap<(Endpoint, Endpoint), Link>,
+    /// Machines without power.
+    off: BTreeSet<Endpoint>,
     lost: u64,
 }
 
@@ -132,8 +137,14 @@ impl Network {
         self.0.lock().links.insert((from.clone(), to.clone()), link);
     }
 
-    pub(crate) fn heal(&self) {
-        self.0.lock().links.clear();
+    /// Silences a machine until its next process connects. Only then do its old connections break.
+    pub(crate) fn power_off(&self, endpoint: &Endpoint) {
+        self.0.lock().off.insert(endpoint.clone());
+    }
+
+    /// Restores the links that this fault has changed, unless a later one has changed them again.
+    pub(crate) fn heal(&self, fault: u64) {
+        self.0.lock().links.retain(|_, link| link.fault != fault);
     }
 
     /// Number of messages that the network has dropped.
@@ -144,6 +155,9 @@ impl Network {
     /// Returns the connections of the calling process, whose endpoint is `me`.
     pub(crate) fn connect(&self, me: &Endpoint, role: PeerRole) -> Arc<Connector> {
         let pid = os::current().unwrap_or_else(|| panic!("only simulated processes can connect"));
+        if os::is_alive(pid) && self.0.lock().off.remove(me) {
+            self.detach(me);
+        }
         Arc::new(Connector { network: self.clone(), me: me.clone(), role, pid })
     }
 
@@ -151,7 +165,8 @@ impl Network {
     fn delay(&self, from: &Endpoint, to: &Endpoint) -> Option<Duration> {
         let mut state = self.0.lock();
         let link = state.links.get(&(from.clone(), to.clone())).copied().unwrap_or_default();
-        if link.is_cut || os::below(100) < link.loss {
+        let is_off = state.off.contains(from) || state.off.contains(to);
+        if is_off || link.is_cut || os::below(100) < link.loss {
             state.lost += 1;
             return None;
         }

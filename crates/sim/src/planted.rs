@@ -53,6 +53,12 @@ pub(crate) enum Bug {
     SkippedWhenFull,
     /// A process does not start if it finds an unfinished log segment. This was a real bug.
     RefusedSegment,
+    /// A gateway caches the OM's replies to lookups, and sometimes uses an old one.
+    CachedLookup,
+    /// A listing skips the last key of each full page.
+    SkippedKey,
+    /// A gateway repeats a delete under a new request id.
+    RepeatedDelete,
 }
 
 /// Number of the planted bug plus one, or zero if there is none.
@@ -73,6 +79,9 @@ impl Bug {
                 | Self::ForgottenDeletion
                 | Self::AbandonedJoin
                 | Self::SkippedWhenFull
+                | Self::CachedLookup
+                | Self::SkippedKey
+                | Self::RepeatedDelete
         )
     }
 

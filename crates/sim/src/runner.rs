@@ -22,7 +22,7 @@ const EXPECTED_EVENTS: &str = "
     LostPage NoSpace SlowSync TornPage FaultsInFirstStart RemovedMember
     datanode_blocks_fetched datanode_containers_fetched om_sessions_expired_total
     CheckedCommit CheckedCreation CheckedLeaks CheckedListing CheckedObject CheckedQuota
-    CheckedReplicas CheckedRows CheckedUpgrade CheckedUpload CheckedVersion";
+    CheckedReplicas CheckedRows CheckedScrubber CheckedUpgrade CheckedUpload CheckedVersion";
 
 /// Options that determine, together with the seed, what happens in a simulation.
 #[derive(Debug, Clone, Args)]

@@ -328,6 +328,19 @@ impl Disk {
         file.and_then(|file| file.metadata().ok()).map_or(0, |found| found.len())
     }
 
+    /// Returns whether a page in this byte range has not been allocated.
+    pub(super) fn has_hole(&self, inode: u64, range: &Range<u64>) -> bool {
+        let pages = range.start / PAGE..range.end.div_ceil(PAGE);
+        let allocated = self.files.get(&inode).map(|one| data_pages(&one.file, pages.clone()));
+        matches!(allocated, Some(Ok(allocated)) if allocated.len() < pages.count())
+    }
+
+    /// Counts an operation that fails because the disk is full, and returns its error.
+    pub(super) fn refuse_for_space(&mut self) -> libc::c_int {
+        self.stats.refused_for_space += 1;
+        libc::ENOSPC
+    }
+
     /// Returns the id of the sync.
     pub(super) fn begin_sync(&mut self, inode: u64) -> u64 {
         self.next += 1;

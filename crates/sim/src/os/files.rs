@@ -95,8 +95,7 @@ impl Place {
                 return Err(libc::EIO);
             }
             if disk.faults.is_full && from + length > disk.length(self.inode) {
-                disk.stats.refused_for_space += 1;
-                return Err(libc::ENOSPC);
+                return Err(disk.refuse_for_space());
             }
             outcome(disk.before_change(self.inode, from, from + length))
         })
@@ -152,7 +151,16 @@ fn has_extension(file: c_int, wanted: &str) -> bool {
 
 /// Prepares a write to this range of any file.
 fn before_write(file: c_int, offset: i64, length: u64) -> Result<(), c_int> {
-    place(file)?.map_or(Ok(()), |place| place.before_write(offset.cast_unsigned(), length))
+    let Some(place) = place(file)? else { return Ok(()) };
+    let range = offset.cast_unsigned()..offset.cast_unsigned() + length;
+    // Logs are filled with zeros in advance, which the simulation stores as holes.
+    disk::with(place.disk, |disk, _| {
+        let needs_space = disk.faults.is_full
+            && !has_extension(file, disk::LOG)
+            && disk.has_hole(place.inode, &range);
+        if needs_space { Err(disk.refuse_for_space()) } else { Ok(()) }
+    })?;
+    place.before_write(range.start, length)
 }
 
 /// Returns whether the disk acknowledges this write without storing it.
@@ -217,6 +225,9 @@ fn open_file(
     let writes = flags & libc::O_ACCMODE != libc::O_RDONLY;
     at_path(path, |disk| {
         let before = std::fs::metadata(path).ok();
+        if disk.faults.is_full && before.is_none() && flags & libc::O_CREAT != 0 {
+            return Err(disk.refuse_for_space());
+        }
         if let Some(before) = before.as_ref().filter(|_| flags & libc::O_TRUNC != 0) {
             outcome(disk.opened(path, true))?;
             let inode = std::os::unix::fs::MetadataExt::ino(before);

@@ -103,7 +103,7 @@ pub(super) fn current_thread() -> Option<ThreadId> {
     (ME.get() != OUTSIDE && !IN_STATE.get()).then(|| ThreadId(ME.get()))
 }
 
-/// Returns whether the calling thread belongs to the simulation, so that no other one is running.
+/// Returns whether the calling thread belongs to the simulation. Such threads run one at a time.
 pub(super) fn is_simulated() -> bool {
     ME.get() != OUTSIDE
 }

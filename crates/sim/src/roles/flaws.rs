@@ -1,6 +1,6 @@
 //! Planted bugs of a whole cluster. Nothing here has an effect unless its bug is planted.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -10,15 +10,80 @@ use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 use datanode_api::{ByteStream, CopyRecord, ExportKind};
 use futures_util::{StreamExt, TryStreamExt, stream};
+use om_api::{DeleteKey, KeyPage, LookupKey};
+use parking_lot::Mutex;
 use rpc::{CallContext, CallFault, Caller, Connect, LeaderCaller, MethodId, PeerRole, Reply};
 use scm_api::{DeleteBlocks, Scm, ScmClient};
 use types::Endpoint;
 
 use super::{context, live_blocks};
 use crate::network::Network;
+use crate::os;
 use crate::planted::Bug;
 
 const DELETE_BLOCKS: MethodId = MethodId { service: 2, method: 6 };
+const LOOKUP_KEY: MethodId = MethodId { service: OM, method: 24 };
+const DELETE_KEY: MethodId = MethodId { service: OM, method: 25 };
+const LIST_KEYS: MethodId = MethodId { service: OM, method: 28 };
+const OM: u8 = 1;
+
+/// Caller that implements [`Bug::CachedLookup`], [`Bug::SkippedKey`] and [`Bug::RepeatedDelete`].
+/// Only the clients can detect these bugs, because all replicas stay identical.
+pub(super) struct OmCaller {
+    leader: LeaderCaller,
+    /// Last reply for each register.
+    lookups: Mutex<BTreeMap<String, Bytes>>,
+}
+
+impl OmCaller {
+    pub(super) fn new(leader: LeaderCaller) -> Self {
+        Self { leader, lookups: Mutex::default() }
+    }
+
+    fn with_cache(&self, request: &[u8], reply: Bytes) -> Bytes {
+        let lookup = tables::decode::<LookupKey>(request, "a lookup").ok();
+        let key = lookup.map(|lookup| lookup.key.as_str().to_owned());
+        let Some(key) = key.filter(|key| key.starts_with("register-")) else { return reply };
+        let cached = self.lookups.lock().insert(key, reply.clone());
+        cached.filter(|_| os::below(10) == 0).unwrap_or(reply)
+    }
+}
+
+fn without_last_key(reply: Bytes) -> Bytes {
+    let Ok(mut page) = tables::decode::<KeyPage>(&reply, "a page") else { return reply };
+    if page.next.is_some() {
+        page.entries.pop();
+    }
+    tables::encode(&page).into()
+}
+
+fn is_versioned(request: &[u8]) -> bool {
+    let delete = tables::decode::<DeleteKey>(request, "a delete");
+    delete.is_ok_and(|delete| delete.bucket.name().as_str() == "versioned")
+}
+
+#[async_trait]
+impl Caller for OmCaller {
+    async fn call(
+        &self,
+        method: MethodId,
+        cx: CallContext,
+        request: Bytes,
+    ) -> Result<Reply, CallFault> {
+        if method == DELETE_KEY && Bug::RepeatedDelete.is_planted() && is_versioned(&request) {
+            self.leader.call(method, context(), request.clone()).await?;
+        }
+        Ok(match self.leader.call(method, cx, request.clone()).await? {
+            Reply::Done(reply) if method == LOOKUP_KEY && Bug::CachedLookup.is_planted() => {
+                Reply::Done(self.with_cache(&request, reply))
+            }
+            Reply::Done(reply) if method == LIST_KEYS && Bug::SkippedKey.is_planted() => {
+                Reply::Done(without_last_key(reply))
+            }
+            reply => reply,
+        })
+    }
+}
 
 /// Caller that implements [`Bug::ForgottenDeletion`].
 pub(super) struct ScmCaller(pub(super) LeaderCaller);

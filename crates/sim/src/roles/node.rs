@@ -31,6 +31,7 @@ use crate::os::{self, DiskId};
 use crate::process::{Probe, Process};
 
 pub(crate) const BLOCK_SIZE: usize = 192 << 10;
+pub(crate) const SCRUB_ROUND: Duration = Duration::from_secs(20);
 const GROUP: GroupId = GroupId(1 << 62);
 
 type Failed = Box<dyn std::error::Error>;
@@ -271,7 +272,7 @@ impl Start {
         let config = datanode::Config {
             ballast_bytes: Some(64 << 10),
             index_cache_bytes: 1 << 20,
-            scrub_round: seconds(30),
+            scrub_round: SCRUB_ROUND,
             stream_idle: seconds(15),
             ..datanode::Config::new(&me.0, dir, vec![dir.join("blocks")], me.clone(), me.clone())
         };
@@ -298,7 +299,7 @@ impl Start {
         let leader = LeaderCaller::new(&*self.connector, &self.node.deployment.oms);
         gateway::Gateway::with_audit(
             gateway::Config::default(),
-            Arc::new(OmClient(Arc::new(leader))),
+            Arc::new(OmClient(Arc::new(flaws::OmCaller::new(leader)))),
             self.peers(),
             self.clock.clone(),
             self.entropy.clone(),

@@ -39,7 +39,7 @@ impl Workloads {
         let all: [(Box<dyn Workload>, u64); 10] = [
             (Box::new(registers::Registers::new(0)), 1),
             (Box::new(registers::Registers::new(1)), 1),
-            (Box::new(registers::Registers::new(2)), 1),
+            (Box::new(registers::Burst), 5),
             (Box::<objects::Objects>::default(), 1),
             (Box::<listing::Listing>::default(), 2),
             (Box::<versions::Versions>::default(), 3),

@@ -96,6 +96,29 @@ impl Workload for Registers {
     }
 }
 
+/// Clients that use the same register at the same moment. Operations at random times would rarely
+/// overlap.
+pub(super) struct Burst;
+
+#[async_trait]
+impl Workload for Burst {
+    async fn step(&mut self, client: &Client) -> Result<(), String> {
+        let key = os::below(KEYS);
+        let latest = read(client, key).await?;
+        let step = async |number| {
+            let mut known = latest;
+            workload::step(client, &client.history, number, key, &mut known).await;
+        };
+        join_all((10..15).map(step)).await;
+        Ok(())
+    }
+
+    /// [`Registers`] verifies the same keys.
+    async fn verify(&self, _: &Client) -> Result<(), String> {
+        Ok(())
+    }
+}
+
 /// Clients that race to create the same key. A linearizable history has at most one winner.
 #[derive(Default)]
 pub(super) struct CreateOnce {

@@ -23,7 +23,7 @@ use crate::nemesis::{Fault, Nemesis};
 use crate::network::Network;
 use crate::os::{self, Power};
 use crate::process::Probe;
-use crate::roles::node::{Deployment, GroupMember, Node, Role};
+use crate::roles::node::{Deployment, GroupMember, Node, Role, SCRUB_ROUND};
 use crate::roles::{TIMEOUT, context};
 use crate::s3::{self, Archive, Client, Quota, Workloads};
 
@@ -98,7 +98,8 @@ impl Builder<'_> {
             let node = Node { role, me: me.clone(), dir, stop: Arc::default(), deployment };
             let (role, stop) = (node.role.clone(), Arc::clone(&node.stop));
             let mut machine = Machine::new(me.clone(), disk, move |disk| node.start(disk));
-            machine.is_expendable = me == expendable && !matches!(role, Role::Gateway(_));
+            machine.uses_disk = !matches!(role, Role::Gateway(_));
+            machine.is_expendable = me == expendable && machine.uses_disk;
             machine.has_blocks = matches!(role, Role::Datanode(_));
             machine.stop = stop;
             self.machines.push(machine);
@@ -159,7 +160,10 @@ pub(crate) async fn run(dir: &Path, plan: &Plan) -> Report {
     }
     let phases = phases(&mut cluster, &inspector, &client, archive, &mut nemesis, plan);
     if let Err(violation) = phases.await {
-        cluster.violations.add(violation);
+        // A phase gives up after another violation, which is not a second problem.
+        if cluster.violations.all().is_empty() {
+            cluster.violations.add(violation);
+        }
         inspector.log_state().await;
     }
     // Repairs can hide a bug that damages one replica.
@@ -222,6 +226,10 @@ async fn phases(
     eventually(cluster, "serve requests", SERVES_WITHIN, async || client.check_service().await)
         .await?;
     let workloads = workloads.finish().await;
+    // Waiting costs CPU time, so only some seeds do it.
+    if cluster.machines.iter().any(|machine| machine.has_bad_data) && os::below(6) == 0 {
+        check_scrubber(cluster, inspector).await?;
+    }
     eventually(cluster, "restore its replicas", HEALS_WITHIN, async || {
         inspector.check_replicas().await
     })
@@ -252,6 +260,24 @@ async fn phases(
         inspector.check_replicas().await
     })
     .await
+}
+
+/// Checks that the datanodes find damage on their own. The inspector's reads would also find it,
+/// and would start the repair.
+async fn check_scrubber(cluster: &mut Cluster, inspector: &Inspector) -> Result<(), String> {
+    // The scrubber finishes its current round, and then needs a whole one.
+    let until = os::now() + SCRUB_ROUND * 5 / 2;
+    let has_waited = async || if os::now() < until { Err(String::new()) } else { Ok(()) };
+    eventually(cluster, "scrub its blocks", HEALS_WITHIN, has_waited).await?;
+    let before = counters::damaged_blocks();
+    // The next phase checks the result.
+    let _ = inspector.check_replicas().await;
+    let missed = counters::damaged_blocks() - before;
+    if missed > 0 {
+        return Err(format!("the scrubber has missed {missed} damaged blocks"));
+    }
+    count("CheckedScrubber");
+    Ok(())
 }
 
 /// Repeats a check until it succeeds. Meanwhile, restarts processes as a service manager does.
