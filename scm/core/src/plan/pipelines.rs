@@ -230,9 +230,12 @@ fn plan_new(
         Replication::Three => policy.per_datanode.max(1),
     };
     let count = |of: &BTreeMap<DatanodeId, u32>, datanode| of.get(&datanode).copied().unwrap_or(0);
+    // Degraded pipelines are closed only once a whole one is open, so the cap must not prevent the
+    // first whole one.
+    let has_whole = whole.values().any(|count| *count > 0);
     let mut candidates: Vec<(u32, DatanodeId, &Node)> = nodes
         .healthy()
-        .filter(|(id, _)| count(&total, *id) < wanted * 2)
+        .filter(|(id, _)| !has_whole || count(&total, *id) < wanted * 2)
         .map(|(id, node)| (count(&whole, id), id, node))
         .collect();
     candidates.sort_by_key(|(whole, id, _)| (*whole, *id));
@@ -394,6 +397,17 @@ mod tests {
         assert_eq!(plan(&mut world), [PipelineAction::Open(new)]);
         world.open(new);
         assert_eq!(plan(&mut world), [PipelineAction::Close(old)]);
+    }
+
+    #[test]
+    fn datanodes_with_the_maximum_number_of_degraded_pipelines_still_get_a_whole_one() {
+        let mut world = World::with_datanodes(4);
+        world.open_pipeline([1, 2, 3]);
+        world.open_pipeline([2, 1, 3]);
+        world.silence(3, DEAD_AFTER);
+        assert!(matches!(plan(&mut world)[..], [PipelineAction::Create { .. }]));
+        world.allocate_pipeline([1, 2, 4]);
+        assert_eq!(plan(&mut world), []);
     }
 
     #[test]
