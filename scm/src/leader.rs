@@ -34,6 +34,8 @@ pub(crate) struct LeaderState {
     pub(crate) full: Full,
     pub(crate) underway: PendingRepairs,
     pub(crate) deleting: PendingDeletions,
+    /// Retained deletion at which the next review starts.
+    pub(crate) retained_cursor: u64,
     /// Deletions that datanodes have acknowledged, but that are not marked as done in the rows yet.
     pub(crate) acknowledged: BTreeMap<DatanodeId, BTreeSet<u64>>,
     pub(crate) safe_mode: SafeMode,
@@ -90,6 +92,7 @@ impl LeaderState {
             full: Full::default(),
             underway: PendingRepairs::default(),
             deleting: PendingDeletions::default(),
+            retained_cursor: 0,
             acknowledged: BTreeMap::new(),
             safe_mode: SafeMode::On(Vec::new()),
             last_heartbeats: BTreeMap::new(),

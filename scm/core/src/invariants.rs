@@ -11,8 +11,9 @@ use types::{ContainerId, DatanodeId, PipelineId};
 use crate::commands::LOST_PIPELINE;
 use crate::rows::{
     CONTAINERS, ContainerPhase, ContainerRow, Counters, DATANODES, DELETIONS, DatanodeRow,
-    DeletionRow, Key, PIPELINE_CONTAINERS, PIPELINES, PipelinePhase, PipelineRow, TABLES,
-    TOKEN_KEYS, TokenKeyRow, all, get, is_unfinished_in, parse_index_key,
+    DeletionRow, Key, PIPELINE_CONTAINERS, PIPELINES, PipelinePhase, PipelineRow,
+    RETAINED_DELETIONS, RetainedDeletionRow, TABLES, TOKEN_KEYS, TokenKeyRow, all, get,
+    is_unfinished_in, parse_index_key,
 };
 
 /// Returns a description of every violated invariant; empty if all of them hold.
@@ -81,6 +82,10 @@ pub fn check_row(
         TOKEN_KEYS => check_token_key(&counters, id(key)?, &decode(value, table.name)?, found),
         DELETIONS => {
             return check_deletion(tables, &counters, id(key)?, &decode(value, table.name)?, found);
+        }
+        RETAINED_DELETIONS => {
+            let row: RetainedDeletionRow = decode(value, table.name)?;
+            return check_deletion(tables, &counters, id(key)?, &row.deletion, found);
         }
         _ => {}
     }

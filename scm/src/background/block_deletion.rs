@@ -5,12 +5,17 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use runtime::{PassError, PassStatus, Reconcile, Requeue};
-use scm_core::commands::{AcknowledgeDeletions, Acknowledgement, FinishDeletions};
+use scm_core::cluster_view::Nodes;
+use scm_core::commands::{
+    AcknowledgeDeletions, Acknowledgement, FinishDeletions, ReleaseDeletions, RetainDeletions,
+};
 use scm_core::plan::deletions::{DeletionPlan, plan_deletions};
+use scm_core::plan::retained_deletions::{Attendance, RETENTION, Review, plan_retained};
 use scm_core::rows::{DatanodeRow, all};
 use serde::Serialize;
 use types::Timestamp;
 
+use crate::leader::LeaderState;
 use crate::log::pass_fault;
 use crate::service::ScmService;
 use crate::wakeups;
@@ -24,19 +29,39 @@ pub(super) struct DeletionReport {
     finished: usize,
 }
 
+struct Plan {
+    pending: DeletionPlan,
+    attendance: Attendance,
+    release: ReleaseDeletions,
+}
+
 #[async_trait]
 impl Reconcile for BlockDeletion {
     const NAME: &'static str = wakeups::BLOCK_DELETION;
     type Report = DeletionReport;
 
-    async fn pass(&mut self, _now: Timestamp) -> Result<PassStatus<DeletionReport>, PassError> {
+    async fn pass(&mut self, now: Timestamp) -> Result<PassStatus<DeletionReport>, PassError> {
         let scm = &*self.0;
         let acknowledged = self.note_acknowledgements().await?;
-        let plan = self.plan()?;
+        let Plan { pending: plan, attendance, release } = self.plan(now)?;
         let finished = plan.finished.len();
         if finished > 0 {
-            scm.log().carry_out(FinishDeletions::new(plan.finished)).await?;
+            let transactions = plan.finished;
+            match attendance {
+                Attendance::Complete => {
+                    scm.log().carry_out(FinishDeletions { transactions }).await?;
+                }
+                Attendance::Incomplete => {
+                    let until = now + RETENTION;
+                    scm.log().carry_out(RetainDeletions { transactions, until }).await?;
+                }
+            }
             metrics::counter!("scm_deletions_finished_total").increment(finished as u64);
+        }
+        if !release.is_empty() {
+            let repeated = release.repeat.len() as u64;
+            scm.log().carry_out(release).await?;
+            metrics::counter!("scm_deletions_repeated_total").increment(repeated);
         }
         // Continue immediately only if this pass made progress. If all deletions are waiting for
         // datanodes, wait for the next interval.
@@ -71,7 +96,7 @@ impl BlockDeletion {
         Ok(count)
     }
 
-    fn plan(&self) -> Result<DeletionPlan, PassError> {
+    fn plan(&self, now: Timestamp) -> Result<Plan, PassError> {
         let scm = &*self.0;
         scm.leader()
             .with(|state| {
@@ -88,9 +113,25 @@ impl BlockDeletion {
                         policy,
                     )?;
                     metrics::gauge!("scm_blocks_to_delete").set(state.deleting.blocks() as f64);
-                    Ok(plan)
+                    let attendance = Attendance::new(&nodes, failed_disks(state, &nodes));
+                    let review = Review {
+                        view: &state.view,
+                        nodes: &nodes,
+                        copying: &copying,
+                        attendance,
+                        now,
+                    };
+                    let cursor = &mut state.retained_cursor;
+                    let release = plan_retained(tables, review, cursor, policy.rows_per_pass)?;
+                    Ok(Plan { pending: plan, attendance, release })
                 })
             })?
             .map_err(pass_fault)
     }
+}
+
+/// Counts the disks of live datanodes that are out of service.
+fn failed_disks(state: &LeaderState, nodes: &Nodes) -> usize {
+    let live = state.last_heartbeats.iter().filter(|(datanode, _)| !nodes.is_dead(**datanode));
+    live.flat_map(|(_, last)| &last.disks).filter(|disk| disk.failed.is_some()).count()
 }

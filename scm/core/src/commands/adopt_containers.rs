@@ -58,7 +58,6 @@ impl Change for AdoptContainers {
                 used: 0,
                 blocks: 0,
                 sequence: None,
-                deletions: None,
             };
             insert(tables, container, &row)?;
             adopted += 1;

@@ -123,7 +123,6 @@ fn first_of(
         used: 0,
         blocks: 0,
         sequence: None,
-        deletions: None,
     };
     // A pipeline is created with one member for each copy, and its members never change. With fewer
     // members, readers would find too few replicas.

@@ -4,7 +4,7 @@ use minicbor::{Decode, Encode};
 use tables::{StorageFault, WriteTables};
 
 use super::Change;
-use crate::rows::{ContainerPhase, ContainerRow, DeletionRow, delete, get, put};
+use crate::rows::{DeletionRow, delete, get};
 
 /// The leader proposes this when every existing replica has freed the blocks and the container has
 /// its configured number of replicas.
@@ -12,16 +12,6 @@ use crate::rows::{ContainerPhase, ContainerRow, DeletionRow, delete, get, put};
 pub struct FinishDeletions {
     #[n(0)]
     pub transactions: Vec<u64>,
-    /// Whether to update the containers' deletion histories. `None` in entries of earlier
-    /// releases, whose replay must produce the same rows as before.
-    #[n(1)]
-    pub records_history: Option<bool>,
-}
-
-impl FinishDeletions {
-    pub fn new(transactions: Vec<u64>) -> Self {
-        Self { transactions, records_history: Some(true) }
-    }
 }
 
 impl Change for FinishDeletions {
@@ -31,16 +21,9 @@ impl Change for FinishDeletions {
     fn apply(self, tables: &mut dyn WriteTables) -> Result<u32, StorageFault> {
         let mut finished = 0;
         for transaction in self.transactions {
-            let Some(deletion) = get::<DeletionRow>(tables, transaction)? else { continue };
-            delete::<DeletionRow>(tables, transaction);
-            finished += 1;
-            if self.records_history != Some(true) {
-                continue;
-            }
-            let row = get::<ContainerRow>(tables, deletion.container)?;
-            if let Some(mut row) = row.filter(|row| row.phase != ContainerPhase::Deleted) {
-                row.finish_deletion(deletion.done);
-                put(tables, deletion.container, &row);
+            if get::<DeletionRow>(tables, transaction)?.is_some() {
+                delete::<DeletionRow>(tables, transaction);
+                finished += 1;
             }
         }
         Ok(finished)
@@ -69,7 +52,10 @@ mod tests {
         AcknowledgeDeletions { acknowledgements }.apply(&mut tables).expect("applies");
         let row = get::<DeletionRow>(&tables, 1).expect("reads").expect("the row exists");
         assert_eq!(row.done, [DatanodeId(2), DatanodeId(1)]);
-        assert_eq!(FinishDeletions::new(vec![1, 1, 7]).apply(&mut tables).expect("applies"), 1);
+        assert_eq!(
+            FinishDeletions { transactions: vec![1, 1, 7] }.apply(&mut tables).expect("applies"),
+            1
+        );
         assert_eq!(get::<DeletionRow>(&tables, 1).expect("reads"), None);
     }
 }

@@ -20,7 +20,9 @@ mod initialize;
 mod note_containers;
 mod open_pipeline;
 mod register_datanode;
+mod release_deletions;
 mod remove_pipeline;
+mod retain_deletions;
 mod skip_ids;
 #[cfg(test)]
 pub(crate) mod testing;
@@ -44,7 +46,9 @@ pub use initialize::{Initialize, Initialized};
 pub use note_containers::{ContainerNote, NoteContainers};
 pub use open_pipeline::OpenPipeline;
 pub use register_datanode::{RegisterDatanode, RegisterRejected};
+pub use release_deletions::ReleaseDeletions;
 pub use remove_pipeline::RemovePipeline;
+pub use retain_deletions::RetainDeletions;
 pub use skip_ids::SkipIds;
 
 /// A change to the rows, and its outcome.
@@ -99,6 +103,8 @@ commands! {
     14 FinishDeletions
     15 SkipIds
     16 AdoptContainers
+    17 RetainDeletions
+    18 ReleaseDeletions
 }
 
 /// Applies a log entry and returns the encoded outcome, which [`outcome`] decodes.

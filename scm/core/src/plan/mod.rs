@@ -11,6 +11,7 @@ pub mod locate;
 pub mod orders;
 pub mod pipelines;
 pub mod repairs;
+pub mod retained_deletions;
 pub mod safe_mode;
 #[cfg(test)]
 pub(crate) mod testing;

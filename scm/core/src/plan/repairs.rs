@@ -6,9 +6,7 @@
 //! Two rules always hold:
 //! - A replica is removed only if the required number of complete replicas remains on healthy
 //!   datanodes, each with at least as many blocks. Until then, even a damaged replica may hold the
-//!   last intact copy of some block. The others may have fewer blocks only if the replica is
-//!   *outdated*: it has missed a deletion, and a majority of the replicas that carried it out still
-//!   exists.
+//!   last intact copy of some block.
 //! - Nothing is planned before the cluster view is complete: a replica that has not been reported
 //!   yet is not necessarily lost.
 
@@ -48,8 +46,6 @@ pub enum Repair {
 pub struct PendingRepairs {
     ordered: BTreeMap<(ContainerId, DatanodeId), (Repair, Millis)>,
     completing: BTreeMap<(ContainerId, DatanodeId), Completing>,
-    /// Time since which each replica has been outdated.
-    outdated: BTreeMap<(ContainerId, DatanodeId), Millis>,
 }
 
 /// Progress of a replica that is fetching its missing data.
@@ -159,7 +155,6 @@ pub fn plan_repairs(
         policy,
         plan: RepairPlan::default(),
         completing: BTreeMap::new(),
-        outdated: BTreeMap::new(),
     };
     let mut known = BTreeSet::new();
     for_each_row::<ContainerRow>(tables, ContainerId(0), |id, row| {
@@ -179,8 +174,8 @@ pub fn plan_repairs(
             })
             .collect();
     }
-    let Planner { plan, completing, outdated, .. } = planner;
-    (underway.completing, underway.outdated) = (completing, outdated);
+    let Planner { plan, completing, .. } = planner;
+    underway.completing = completing;
     Ok(plan)
 }
 
@@ -212,18 +207,6 @@ pub fn replica_health(
         health.lost_blocks = health.lost_blocks.max(lost);
         health.damaged_blocks = health.damaged_blocks.saturating_add(replica.damaged_blocks);
     }
-    let blocks = |datanode: &DatanodeId| view.replica(id, *datanode).map_or(0, |one| one.blocks);
-    for datanode in &health.whole {
-        // One replica with fewer blocks proves nothing, because it may have silently lost them.
-        // Neither do later copies, which may have been made from it.
-        let witnesses = row.deleted_without(*datanode).iter();
-        let witnesses = witnesses.filter(|other| health.whole.contains(other)).map(blocks);
-        if witnesses.clone().count() > health.wanted / 2
-            && let Some(expected) = witnesses.max().filter(|max| *max < blocks(datanode))
-        {
-            health.outdated.insert(*datanode, expected);
-        }
-    }
     health
 }
 
@@ -234,8 +217,6 @@ pub struct ReplicaHealth {
     pub whole: Vec<DatanodeId>,
     /// Incomplete replicas on datanodes that are not dead.
     pub partial: Vec<DatanodeId>,
-    /// Complete replicas that also have deleted blocks, with the number of blocks without those.
-    outdated: BTreeMap<DatanodeId, u64>,
     pub damaged_blocks: u64,
     pub lost_blocks: u64,
     was_written: bool,
@@ -288,8 +269,6 @@ struct Planner<'a> {
     policy: RepairPolicy,
     plan: RepairPlan,
     completing: BTreeMap<(ContainerId, DatanodeId), Completing>,
-    /// Time since which each replica has been outdated.
-    outdated: BTreeMap<(ContainerId, DatanodeId), Millis>,
 }
 
 impl Planner<'_> {
@@ -304,7 +283,6 @@ impl Planner<'_> {
             return;
         }
         let being_completed = self.note_completing(id, &health);
-        let overdue = self.note_outdated(id, &health);
         if !self.nodes.is_complete() {
             return;
         }
@@ -317,8 +295,7 @@ impl Planner<'_> {
         if being_deleted > 0 {
             return;
         }
-        let kept = health.whole.len() - overdue;
-        let short_of = health.wanted.saturating_sub(kept + being_completed + coming);
+        let short_of = health.wanted.saturating_sub(health.whole.len() + being_completed + coming);
         for _ in 0..short_of {
             if !self.copy(id, row, &health) {
                 break;
@@ -361,20 +338,8 @@ impl Planner<'_> {
         count
     }
 
-    /// Records the outdated replicas, and returns how many of them must be replaced. A new copy can
-    /// look outdated while a deletion is on its way to it, so a replacement waits for a while.
-    fn note_outdated(&mut self, id: ContainerId, health: &ReplicaHealth) -> usize {
-        let now = self.view.now();
-        let is_overdue = |datanode: &&DatanodeId| {
-            let since = self.underway.outdated.get(&(id, **datanode)).copied().unwrap_or(now);
-            self.outdated.insert((id, **datanode), since);
-            now.0.saturating_sub(since.0) >= self.policy.give_up_after.0
-        };
-        health.outdated.keys().filter(is_overdue).count()
-    }
-
-    /// Picks a surplus replica to remove. Prefers incomplete replicas, then outdated ones, then
-    /// replicas that share a rack, then the replica on the datanode with the most containers.
+    /// Picks a surplus replica to remove. Prefers incomplete replicas, then replicas that share a
+    /// rack, then the replica on the datanode with the most containers.
     fn removable(&self, id: ContainerId, health: &ReplicaHealth) -> Option<DatanodeId> {
         let replica = |datanode: DatanodeId| self.view.replica(id, datanode);
         let blocks = |datanode: DatanodeId| replica(datanode).map_or(0, |replica| replica.blocks);
@@ -387,9 +352,9 @@ impl Planner<'_> {
         // Consider only other replicas with at least as many blocks. A replica with fewer blocks
         // may have silently lost data.
         let is_surplus = |datanode: &DatanodeId| {
-            let needed = health.outdated.get(datanode).copied().unwrap_or(blocks(*datanode));
-            let others =
-                remaining.iter().filter(|other| *other != datanode && blocks(**other) >= needed);
+            let others = remaining
+                .iter()
+                .filter(|other| *other != datanode && blocks(**other) >= blocks(*datanode));
             others.count() >= health.wanted
         };
         let is_open = |datanode: &DatanodeId| {
@@ -402,17 +367,12 @@ impl Planner<'_> {
         }
         let rack =
             |datanode: DatanodeId| self.nodes.0.get(&datanode).and_then(|node| node.rack.as_ref());
-        // Wait for an outdated replica's datanode rather than remove another replica.
-        if !health.outdated.keys().all(is_healthy) {
-            return None;
-        }
         let whole = health.whole.iter().copied().filter(is_healthy).filter(is_surplus);
         whole.max_by_key(|datanode| {
             let same_rack =
                 health.whole.iter().filter(|other| rack(**other) == rack(*datanode)).count();
             let containers = self.nodes.0.get(datanode).map_or(0, |node| node.containers);
-            let is_outdated = health.outdated.contains_key(datanode);
-            (is_outdated, !is_complete(datanode), same_rack, containers, *datanode)
+            (!is_complete(datanode), same_rack, containers, *datanode)
         })
     }
 
@@ -487,9 +447,8 @@ impl Planner<'_> {
 }
 
 /// Returns the source datanodes for copying or repairing a replica, best first. The order of
-/// preference is: complete replicas, fewest missing blocks, healthy datanodes, replicas that are
-/// not outdated. Ties go to the replica with the most blocks, because a replica with fewer blocks
-/// may have silently lost data.
+/// preference is: complete replicas, fewest missing blocks, healthy datanodes. Ties go to the
+/// replica with the most blocks, because a replica with fewer blocks may have silently lost data.
 pub fn sources(
     id: ContainerId,
     row: &ContainerRow,
@@ -506,7 +465,6 @@ pub fn sources(
             !health.whole.contains(datanode),
             incomplete,
             !is_healthy,
-            health.outdated.contains_key(datanode),
             std::cmp::Reverse(blocks),
             *datanode,
         )

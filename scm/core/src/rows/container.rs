@@ -1,7 +1,5 @@
 //! Containers: the unit in which blocks are closed, replicated and repaired.
 
-use std::collections::BTreeMap;
-
 use minicbor::{Decode, Encode};
 use tables::{ReadTables, StorageFault, Table, Visit, WriteTables};
 use types::{ContainerId, DatanodeId, PipelineId, Replication};
@@ -59,21 +57,6 @@ pub struct ContainerRow {
     /// the container is deleted.
     #[n(8)]
     pub sequence: Option<u64>,
-    /// `None` until a deletion has been finished.
-    #[n(9)]
-    pub deletions: Option<DeletionHistory>,
-}
-
-/// Record of the finished deletions in a container. A deletion does not wait for a dead datanode
-/// whose replica has been replaced, so that replica still has the blocks if the datanode returns.
-#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
-pub struct DeletionHistory {
-    /// Datanodes that carried out the last deletion.
-    #[n(0)]
-    pub acknowledged_by: Vec<DatanodeId>,
-    /// Former holders that have missed a deletion, each with the datanodes that carried it out.
-    #[n(1)]
-    pub missed: BTreeMap<DatanodeId, Vec<DatanodeId>>,
 }
 
 impl ContainerPhase {
@@ -100,28 +83,6 @@ impl ContainerRow {
             self.phase
         );
         self.phase = next;
-    }
-
-    /// Records that a deletion is finished, and which datanodes have carried it out.
-    pub(crate) fn finish_deletion(&mut self, done: Vec<DatanodeId>) {
-        let (before, mut missed) = match self.deletions.take() {
-            Some(DeletionHistory { acknowledged_by, missed }) => (acknowledged_by, missed),
-            None => (self.members.clone(), BTreeMap::new()),
-        };
-        let absent = before.into_iter().filter(|datanode| !done.contains(datanode));
-        missed.extend(absent.map(|datanode| (datanode, done.clone())));
-        self.deletions = Some(DeletionHistory { acknowledged_by: done, missed });
-    }
-
-    /// Returns the datanodes that carried out a deletion in which `datanode` did not take part.
-    /// Its replica may also be a copy that was made after that deletion.
-    pub fn deleted_without(&self, datanode: DatanodeId) -> &[DatanodeId] {
-        let Some(DeletionHistory { acknowledged_by, missed }) = &self.deletions else { return &[] };
-        match missed.get(&datanode) {
-            Some(others) => others,
-            None if acknowledged_by.contains(&datanode) => &[],
-            None => acknowledged_by,
-        }
     }
 
     /// Whether the container is open or closing.

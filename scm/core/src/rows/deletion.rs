@@ -3,9 +3,9 @@
 
 use minicbor::{Decode, Encode};
 use tables::Table;
-use types::{ContainerId, DatanodeId};
+use types::{ContainerId, DatanodeId, Timestamp};
 
-use super::{DELETIONS, Row};
+use super::{DELETIONS, RETAINED_DELETIONS, Row};
 
 /// Stored under `deletions / transaction`.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
@@ -24,4 +24,20 @@ pub struct DeletionRow {
 impl Row for DeletionRow {
     type Key = u64;
     const TABLE: Table = DELETIONS;
+}
+
+/// A finished deletion that an absent replica may have missed. Stored under
+/// `retained deletions / transaction`.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct RetainedDeletionRow {
+    #[n(0)]
+    pub deletion: DeletionRow,
+    /// Time after which the row is removed, even if the replica is still absent.
+    #[n(1)]
+    pub until: Timestamp,
+}
+
+impl Row for RetainedDeletionRow {
+    type Key = u64;
+    const TABLE: Table = RETAINED_DELETIONS;
 }

@@ -9,6 +9,7 @@
 //! table 5 pipeline containers  pipeline u64 | container u64 -> ()  (open or closing ones)
 //! table 6 token keys           key u32                      -> TokenKeyRow
 //! table 7 deletions            transaction u64              -> DeletionRow
+//! table 8 retained deletions   transaction u64              -> RetainedDeletionRow
 //! ```
 
 mod cluster;
@@ -24,11 +25,11 @@ use tables::{ReadTables, StorageFault, Table, Visit, WriteTables, decode, encode
 use types::{ContainerId, DatanodeId, PipelineId};
 
 pub use cluster::{Authority, ClusterRow};
-pub use container::{ContainerPhase, ContainerRow, DeletionHistory, unfinished_in};
+pub use container::{ContainerPhase, ContainerRow, unfinished_in};
 pub(crate) use container::{is_unfinished_in, note_finished, note_unfinished, parse_index_key};
 pub use counters::Counters;
 pub use datanode::{DatanodeRow, superseded};
-pub use deletion::DeletionRow;
+pub use deletion::{DeletionRow, RetainedDeletionRow};
 pub use pipeline::{Member, PipelinePhase, PipelineRow};
 pub use token_key::TokenKeyRow;
 
@@ -39,10 +40,19 @@ pub(crate) const CONTAINERS: Table = Table { id: 4, name: "containers" };
 pub(crate) const PIPELINE_CONTAINERS: Table = Table { id: 5, name: "pipeline containers" };
 pub(crate) const TOKEN_KEYS: Table = Table { id: 6, name: "token keys" };
 pub(crate) const DELETIONS: Table = Table { id: 7, name: "deletions" };
+pub(crate) const RETAINED_DELETIONS: Table = Table { id: 8, name: "retained deletions" };
 
 /// All tables of this crate.
-pub const TABLES: [Table; 7] =
-    [META, DATANODES, PIPELINES, CONTAINERS, PIPELINE_CONTAINERS, TOKEN_KEYS, DELETIONS];
+pub const TABLES: [Table; 8] = [
+    META,
+    DATANODES,
+    PIPELINES,
+    CONTAINERS,
+    PIPELINE_CONTAINERS,
+    TOKEN_KEYS,
+    DELETIONS,
+    RETAINED_DELETIONS,
+];
 
 /// A kind of row: the table that stores it, and the type of its key.
 pub trait Row: Encode<()> + for<'b> Decode<'b, ()> {

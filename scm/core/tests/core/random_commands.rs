@@ -265,7 +265,7 @@ impl Run {
             _ => {
                 let transaction = self.some_deletion();
                 let before = all::<DeletionRow>(&self.tables).expect("reads").len();
-                let finished = self.propose(FinishDeletions::new(vec![transaction]));
+                let finished = self.propose(FinishDeletions { transactions: vec![transaction] });
                 let after = all::<DeletionRow>(&self.tables).expect("reads").len();
                 assert_eq!(
                     before,

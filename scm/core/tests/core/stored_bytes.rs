@@ -59,13 +59,15 @@ fn commands() -> Vec<Command> {
             acknowledgements: vec![Acknowledgement { datanode, transactions: vec![1, 2] }],
         }
         .into(),
-        FinishDeletions { transactions: vec![1], records_history: None }.into(),
+        FinishDeletions { transactions: vec![1] }.into(),
         SkipIds::new(1).into(),
         AdoptContainers {
             replication: Replication::One,
             containers: vec![LostContainer { container, holders: vec![datanode] }],
         }
         .into(),
+        RetainDeletions { transactions: vec![1], until: Timestamp(9) }.into(),
+        ReleaseDeletions { repeat: vec![1], forget: vec![2] }.into(),
     ]
 }
 
@@ -94,7 +96,6 @@ fn rows() -> Vec<(&'static str, Vec<u8>)> {
         used: 5,
         blocks: 6,
         sequence: Some(7),
-        deletions: None,
     };
     let deletion =
         DeletionRow { container: ContainerId(5), blocks: vec![1, 300], done: vec![DatanodeId(2)] };
@@ -112,6 +113,7 @@ fn rows() -> Vec<(&'static str, Vec<u8>)> {
         ("pipeline", encode(&pipeline)),
         ("container", encode(&container)),
         ("deletion", encode(&deletion)),
+        ("retained-deletion", encode(&RetainedDeletionRow { deletion, until: Timestamp(9) })),
     ]
 }
 

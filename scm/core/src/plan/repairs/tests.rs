@@ -1,6 +1,6 @@
 use super::*;
 use crate::cluster_view::Scope;
-use crate::commands::{AdoptContainers, Change, FinishDeletions, SkipIds};
+use crate::commands::{AdoptContainers, Change, SkipIds};
 use crate::plan::orders::{NodeOrder, plan_orders};
 use crate::plan::testing::{DEAD_AFTER, STALE_AFTER, World};
 use types::Replication;
@@ -190,53 +190,6 @@ fn a_replica_that_silently_lost_blocks_is_not_the_first_source_and_is_removed_fi
     world.empty(container, &[4]);
     let removed = begun(&world);
     assert!(matches!(removed[..], [(1 | 4, Repair::Delete)]), "{removed:?}");
-}
-
-/// Datanode 4 has replaced datanode 2, which then misses a deletion and returns.
-fn with_outdated_replica() -> (World, ContainerId) {
-    let (mut world, container) = closed_on_three(5);
-    world.hold(4, container, ReplicaPhase::Closed, 7);
-    world.delete_block(container, 1);
-    world.acknowledge(1, &[1, 3, 4]);
-    FinishDeletions::new(vec![1]).apply(&mut world.tables).expect("applies");
-    let current = *world.view.replica(container, DatanodeId(1)).expect("a replica");
-    world.set(2, container, Replica { blocks: current.blocks + 1, ..current });
-    (world, container)
-}
-
-#[test]
-fn a_replica_that_missed_a_deletion_is_removed_although_it_has_the_most_blocks() {
-    let (world, _) = with_outdated_replica();
-    assert_eq!(begun(&world), [(2, Repair::Delete)]);
-}
-
-#[test]
-fn a_replica_that_missed_a_deletion_is_kept_until_it_has_been_replaced() {
-    let (mut world, container) = with_outdated_replica();
-    world.pass_time_without(&[4], DEAD_AFTER);
-    let mut underway = PendingRepairs::default();
-    assert_eq!(plan(&world, &mut underway).begun, [], "a deletion may be on its way");
-    world.pass_time_without(&[4], POLICY.give_up_after);
-    assert_eq!(plan(&world, &mut underway).begun, [(container, DatanodeId(5), Repair::Copy)]);
-    let sources = sources(container, &world.container(container), &world.view, &world.nodes());
-    assert_eq!(sources.last(), Some(&DatanodeId(2)));
-    world.hold(5, container, ReplicaPhase::Closed, 7);
-    assert_eq!(begun(&world), [(2, Repair::Delete)]);
-}
-
-#[test]
-fn an_outdated_replica_that_must_stay_does_not_keep_a_surplus_one_from_being_removed() {
-    let (mut world, container) = with_outdated_replica();
-    world.empty(container, &[4]);
-    assert_eq!(begun(&world), [(4, Repair::Delete)]);
-}
-
-#[test]
-fn a_single_replica_with_fewer_blocks_does_not_make_another_one_outdated() {
-    let (mut world, container) = with_outdated_replica();
-    world.pass_time_without(&[3, 4], DEAD_AFTER);
-    let sources = sources(container, &world.container(container), &world.view, &world.nodes());
-    assert_eq!(sources, [DatanodeId(2), DatanodeId(1)], "datanode 1 may have lost a block");
 }
 
 #[test]

@@ -1,0 +1,165 @@
+//! Plans what happens to deletions that an absent replica may have missed.
+//!
+//! A deletion does not wait for a dead datanode or a failed disk whose replica has been replaced.
+//! That replica can return with the deleted blocks, and can then be copied. The SCM therefore
+//! retains every deletion that it finishes while anything is absent, and repeats it when a replica
+//! appears that has not carried it out. Repeating a deletion is always safe, because block ids are
+//! never reused.
+
+use std::collections::BTreeSet;
+
+use tables::{ReadTables, StorageFault};
+use types::{ContainerId, Millis, Timestamp};
+
+use crate::cluster_view::{ClusterView, Health, Nodes};
+use crate::commands::ReleaseDeletions;
+use crate::rows::{
+    ContainerPhase, ContainerRow, RetainedDeletionRow, ScanControl, for_each_row, get,
+};
+
+/// How long a deletion is retained: enough for a repair after a long weekend. Without a limit, a
+/// datanode that never returns would make the table grow forever.
+pub const RETENTION: Millis = Millis(4 * 24 * 3600 * 1000);
+
+/// Whether replicas may exist that the leader does not see.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Attendance {
+    Complete,
+    Incomplete,
+}
+
+impl Attendance {
+    pub fn new(nodes: &Nodes, failed_disks: usize) -> Self {
+        // A superseded datanode has lost its disks.
+        let is_here =
+            nodes.0.values().all(|one| one.health == Health::Healthy || one.is_superseded);
+        if is_here && failed_disks == 0 { Self::Complete } else { Self::Incomplete }
+    }
+}
+
+/// State of the cluster in which retained deletions are reviewed.
+#[derive(Debug, Clone, Copy)]
+pub struct Review<'a> {
+    pub view: &'a ClusterView,
+    pub nodes: &'a Nodes,
+    /// Containers that are being copied to another datanode.
+    pub copying: &'a BTreeSet<ContainerId>,
+    pub attendance: Attendance,
+    pub now: Timestamp,
+}
+
+/// Reviews at most `max_rows` deletions from `cursor` on, and moves the cursor behind them. After
+/// the last row, the cursor returns to the start.
+pub fn plan_retained(
+    tables: &dyn ReadTables,
+    review: Review<'_>,
+    cursor: &mut u64,
+    max_rows: usize,
+) -> Result<ReleaseDeletions, StorageFault> {
+    let mut rows = Vec::new();
+    for_each_row::<RetainedDeletionRow>(tables, std::mem::take(cursor), |transaction, row| {
+        if rows.len() == max_rows {
+            *cursor = transaction;
+            return ScanControl::Stop;
+        }
+        rows.push((transaction, row));
+        ScanControl::Continue
+    })?;
+    let mut plan = ReleaseDeletions::default();
+    for (transaction, RetainedDeletionRow { deletion, until }) in rows {
+        let container = get::<ContainerRow>(tables, deletion.container)?;
+        let exists = container.is_some_and(|row| row.phase != ContainerPhase::Deleted);
+        let is_missed = review.view.replicas(deletion.container).any(|(datanode, _)| {
+            !review.nodes.is_dead(datanode) && !deletion.done.contains(&datanode)
+        });
+        let is_done_everywhere = review.attendance == Attendance::Complete
+            && !review.copying.contains(&deletion.container);
+        if exists && is_missed {
+            plan.repeat.push(transaction);
+        } else if !exists || is_done_everywhere || review.now >= until {
+            plan.forget.push(transaction);
+        }
+    }
+    Ok(plan)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster_view::ReplicaPhase;
+    use crate::commands::{Change, RetainDeletions};
+    use crate::plan::testing::{DEAD_AFTER, World};
+    use crate::rows::{DeletionRow, all};
+
+    const UNTIL: Timestamp = Timestamp(1000);
+
+    /// Returns a cluster in which datanode 3 is dead and has missed the deletions 1 to 3.
+    fn with_missed_deletions() -> (World, ContainerId) {
+        let mut world = World::with_datanodes(5);
+        let pipeline = world.open_pipeline([1, 2, 3]);
+        let container = world.closed_container(pipeline, 7);
+        world.silence(3, DEAD_AFTER);
+        world.hold(4, container, ReplicaPhase::Closed, 7);
+        for number in 1..=3 {
+            world.delete_block(container, number);
+            world.acknowledge(number, &[1, 2, 4]);
+        }
+        let retain = RetainDeletions { transactions: vec![1, 2, 3], until: UNTIL };
+        retain.apply(&mut world.tables).expect("applies");
+        (world, container)
+    }
+
+    fn plan_from(world: &World, cursor: &mut u64, failed: usize, now: u64) -> ReleaseDeletions {
+        let nodes = world.nodes();
+        let review = Review {
+            view: &world.view,
+            nodes: &nodes,
+            copying: &BTreeSet::new(),
+            attendance: Attendance::new(&nodes, failed),
+            now: Timestamp(now),
+        };
+        plan_retained(&world.tables, review, cursor, 2).expect("reads")
+    }
+
+    fn plan(world: &World) -> ReleaseDeletions {
+        plan_from(world, &mut 0, 0, 0)
+    }
+
+    #[test]
+    fn a_deletion_is_repeated_when_the_replica_returns_even_under_a_new_leader() {
+        let (mut world, _) = with_missed_deletions();
+        assert!(plan(&world).is_empty());
+        world.new_leader();
+        assert!(plan(&world).is_empty(), "no datanode has reported yet");
+        world.report_all();
+        plan(&world).apply(&mut world.tables).expect("applies");
+        let pending = all::<DeletionRow>(&world.tables).expect("reads");
+        assert!(pending.len() == 2 && pending.iter().all(|(_, row)| row.done.is_empty()));
+        assert_eq!(plan(&world).repeat, [3]);
+    }
+
+    #[test]
+    fn a_deletion_is_repeated_for_a_new_copy() {
+        let (mut world, container) = with_missed_deletions();
+        world.hold(5, container, ReplicaPhase::Closed, 7);
+        assert_eq!(plan(&world).repeat, [1, 2]);
+    }
+
+    #[test]
+    fn a_deletion_is_forgotten_when_all_datanodes_and_disks_are_back() {
+        let (mut world, _) = with_missed_deletions();
+        world.report(3, crate::cluster_view::Scope::Everything, []);
+        assert!(plan_from(&world, &mut 0, 1, 0).is_empty(), "a disk has failed");
+        assert_eq!(plan(&world).forget, [1, 2]);
+    }
+
+    #[test]
+    fn the_passes_forget_all_expired_deletions_and_start_again() {
+        let (mut world, _) = with_missed_deletions();
+        let mut cursor = 0;
+        assert_eq!(plan_from(&world, &mut cursor, 0, UNTIL.0).forget, [1, 2]);
+        plan_from(&world, &mut cursor, 0, UNTIL.0).apply(&mut world.tables).expect("applies");
+        assert_eq!(cursor, 0);
+        assert_eq!(all::<RetainedDeletionRow>(&world.tables).expect("reads").len(), 2);
+    }
+}
