@@ -116,7 +116,7 @@ impl Machine {
 /// Returns whether a process has exited because of damage in its log, either at its start or when
 /// it read an entry later.
 fn reports_damaged_log(reason: &str) -> bool {
-    ["Damaged", "damaged", "when Read Logs"].iter().any(|sign| reason.contains(sign))
+    ["Damaged", "damaged", "is not at byte"].iter().any(|sign| reason.contains(sign))
 }
 
 impl Cluster {

@@ -19,6 +19,7 @@ const RECOVERY: &[&str] = &[
     "datanode_disk_failures",
     "om_sessions_expired_total",
     "raft_wal_torn_writes",
+    "scm_deletions_repeated_total",
     "scm_repairs_begun_total",
 ];
 

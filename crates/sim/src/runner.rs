@@ -21,6 +21,7 @@ const EXPECTED_EVENTS: &str = "
     BadRead DroppedWrite FailedSync FailedWrite FlippedBit InterruptedSync LostMessage LostName
     LostPage NoSpace SlowSync TornPage FaultsInFirstStart RemovedMember
     datanode_blocks_fetched datanode_containers_fetched om_sessions_expired_total
+    scm_deletions_repeated_total
     CheckedCommit CheckedCreation CheckedLeaks CheckedListing CheckedObject CheckedQuota
     CheckedReplicas CheckedRows CheckedScrubber CheckedUpgrade CheckedUpload CheckedVersion";
 

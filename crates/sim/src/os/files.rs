@@ -361,6 +361,10 @@ unsafe extern "C" fn unlink(path: *const c_char) -> c_int {
         let gone = unsafe { path_of(path) };
         match at_path(&gone, |disk| outcome(disk.remove(&gone))) {
             Ok(Some(())) => return 0,
+            // Another process can run the destructors of a dead one, if it has the last reference.
+            Ok(None) if with(|state| state.disks.iter().any(|disk| disk.contains(&gone))) => {
+                return fail(libc::EIO);
+            }
             Ok(None) => {}
             Err(error) => return fail(error),
         }
