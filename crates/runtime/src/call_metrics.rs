@@ -13,8 +13,11 @@ use parking_lot::RwLock;
 #[derive(Debug)]
 pub struct CallMetrics {
     names: CallMetricNames,
-    handles: RwLock<BTreeMap<(&'static str, &'static str), (Counter, Histogram)>>,
+    handles: RwLock<BTreeMap<Labels, (Counter, Histogram)>>,
 }
+
+/// Operation and outcome.
+type Labels = (&'static str, &'static str);
 
 /// Names under which [`CallMetrics`] are exported.
 #[derive(Debug, Clone, Copy)]
