@@ -2,7 +2,8 @@
 
 Each result is saved as soon as it is known, so you can interrupt this program and start it again.
 A failure is never tried again. Results belong to the program that produced them: another build
-starts from the beginning. The report lists what has run, and names what has not.
+starts from the beginning. The report lists what has run, including the seeds of earlier builds, and
+names what has not.
 """
 
 import argparse

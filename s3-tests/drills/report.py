@@ -2,6 +2,7 @@
 
 import collections
 import datetime
+import itertools
 import re
 import statistics
 import textwrap
@@ -45,29 +46,56 @@ def output(title, result, lines):
     return f"{title}: {verdict(result)}\n\n{text}"
 
 
-def simulations(sim):
+def read_findings(path):
+    return tomllib.loads(path.read_text()).get("finding", []) if path.exists() else []
+
+
+def is_fixed(commit, scenario, seed, entries):
+    """Returns whether a finding explains the failure of this seed."""
+    return any(
+        entry["commit"] == commit
+        and (
+            entry["command"] == f"one --scenario {scenario} --seed {seed}"
+            or f"{scenario} {seed}" in entry.get("same_cause", [])
+        )
+        for entry in entries
+    )
+
+
+def simulations(sim, entries):
     summary, coverage, failures = [], [], []
-    for scenario in SCENARIOS:
-        results = {int(one["name"].split()[1]): one for one in sim.starting_with(f"{scenario} ")}
-        totals, seeds = collections.Counter(), collections.Counter()
+    for build, scenario in itertools.product([*sim.earlier_builds(), sim], SCENARIOS):
+        results = {int(one["name"].split()[1]): one for one in build.starting_with(f"{scenario} ")}
+        totals, seeds, fixed = collections.Counter(), collections.Counter(), 0
         for seed, result in sorted(results.items()):
             if result["passed"]:
                 numbers = counts(result)
                 totals.update(numbers)
                 seeds.update(numbers.keys())
+            elif build is not sim and is_fixed(build.commit, scenario, seed, entries):
+                fixed += 1
             else:
-                title = f"`trioxide-sim one --scenario {scenario} --seed {seed}`"
+                title = (
+                    f"`trioxide-sim one --scenario {scenario} --seed {seed}` at `{build.commit}`"
+                )
                 failures.append(output(title, result, slice(2)))
         failed = sum(not result["passed"] for result in results.values())
-        operations, seconds = totals.pop("operations", 0), totals.pop("simulated", 0)
-        summary.append([scenario, len(results), failed, operations, seconds])
-        coverage += [[scenario, f"`{name}`", totals[name], seeds[name]] for name in sorted(totals)]
+        work = [totals.pop("operations", 0), totals.pop("simulated", 0)]
+        if results or build is sim:
+            summary.append([f"`{build.commit}`", scenario, len(results), failed, fixed, *work])
+        if build is sim:
+            coverage += [
+                [scenario, f"`{name}`", totals[name], seeds[name]] for name in sorted(totals)
+            ]
+    head = ["commit", "scenario", "seeds", "failed", "fixed since"]
     return [
         "## Simulations",
-        table(
-            ["scenario", "seeds", "failed", "acknowledged operations", "simulated seconds"], summary
+        table([*head, "acknowledged operations", "simulated seconds"], summary),
+        paragraph(
+            """Operations, seconds and events are counted only in the seeds that passed. Each
+            commit produces other events from the same seed. The rest of this page is about the last
+            commit in the table, except for the violations."""
         ),
-        "Operations, seconds and events are counted only in the seeds that passed.",
         "### Open violations",
         *(failures or ["None in these seeds."]),
         "### Faults, effects and checks",
@@ -78,11 +106,13 @@ def simulations(sim):
     ]
 
 
-def findings(path):
-    entries = tomllib.loads(path.read_text()).get("finding", []) if path.exists() else []
+def findings(entries):
     introduction = paragraph(
         """To repeat a violation, run its commands in a clone of the repository. They build the
-        simulation from a commit that has the bug."""
+        simulation from a commit that has the bug, which takes about seven minutes on two cores. The
+        simulation then prints a line that begins with `VIOLATION`, and exits with status 1. Later
+        violations in the output follow from the first one. To clean up, run `git worktree remove`
+        with the new directory."""
     )
     parts = ["## Violations found and fixed since the last release"]
     parts.append(introduction if entries else "None.")
@@ -96,6 +126,8 @@ def findings(path):
         parts.append(f"### Finding {number}")
         parts += [paragraph(f"**{field.capitalize()}:** {entry[field]}") for field in fields]
         parts.append(block(commands))
+        if "same_cause" in entry:
+            parts.append(f"Other seeds with this cause: {', '.join(entry['same_cause'])}.")
     return parts
 
 
@@ -158,6 +190,7 @@ def porcupine(programs, obstacle):
 
 
 def render(sim, server, drill_names, porcupine_obstacle=None, findings_file=FINDINGS):
+    entries = read_findings(findings_file)
     builds = [[one.program.name, f"`{one.commit}`", one.build] for one in (sim, server)]
     parts = [
         "# Durability report",
@@ -167,8 +200,8 @@ def render(sim, server, drill_names, porcupine_obstacle=None, findings_file=FIND
             [Simulation](simulation.md) explains the tests and what they leave out."""
         ),
         table(["program", "commit", "start of its SHA-256"], builds),
-        *simulations(sim),
-        *findings(findings_file),
+        *simulations(sim, entries),
+        *findings(entries),
         *drills(server, drill_names),
         *porcupine((sim, server), porcupine_obstacle),
     ]

@@ -14,9 +14,9 @@ from . import ROOT
 class Results:
     """Results of one build of a program, by name. The file has one line of JSON for each."""
 
-    def __init__(self, folder, program):
+    def __init__(self, folder, program, build=None):
         self.program = program.absolute()
-        self.build = hashlib.sha256(program.read_bytes()).hexdigest()[:12]
+        self.build = build or hashlib.sha256(program.read_bytes()).hexdigest()[:12]
         self.folder = folder.absolute() / f"{program.name}-{self.build}"
         self.folder.mkdir(parents=True, exist_ok=True)
         self.commit = first_commit(self.folder / "commit")
@@ -28,6 +28,15 @@ class Results:
             lines = [line for line in file if line.endswith(b"\n")]
             file.truncate(sum(map(len, lines)))
         self._results = {result["name"]: result for result in map(json.loads, lines)}
+
+    def earlier_builds(self):
+        """Returns the results of the program's other builds, oldest first."""
+        files = self.folder.parent.glob(f"{self.program.name}-{'?' * len(self.build)}/commit")
+        files = sorted(files, key=lambda file: file.stat().st_mtime)
+        builds = [file.parent.name[-len(self.build) :] for file in files]
+        return [
+            Results(self.folder.parent, self.program, one) for one in builds if one != self.build
+        ]
 
     def path(self, name):
         """Returns a path for the files that belong to a result."""

@@ -10,6 +10,7 @@ import pytest
 
 from conftest import keys_of, new_name
 from drills import ROOT, faults, partition, report
+from drills.results import Results
 from harness import virtual_disk
 from harness.registers import MAX_OPERATIONS, body
 from harness.server import ALICE, binary, wait_until
@@ -101,7 +102,7 @@ def test_prove_resumes_and_lists_failed_seeds(tmp_path):
         return subprocess.run(command, cwd=ROOT / "s3-tests").returncode
 
     assert prove("--seeds 5 --minutes 0") == 0
-    assert "| raft | 0 | 0 |" in page.read_text()
+    assert "| raft | 0 | 0 | 0 |" in page.read_text()
     assert prove("--seeds cluster=1 raft=4") == 1
     (results,) = tmp_path.glob("trioxide-sim-*/results.jsonl")
     results.write_text(results.read_text() + '{"name": "raft 5", "pas')
@@ -109,8 +110,17 @@ def test_prove_resumes_and_lists_failed_seeds(tmp_path):
     assert len((tmp_path / "trioxide-sim.calls").read_text().splitlines()) == 122
     assert len(list(results.parent.glob("*.edn"))) == 102
     text = page.read_text()
-    assert "| cluster | 2 | 0 | 20 | 60 |" in text and "| raft | 120 | 1 | 1190 |" in text
-    assert "`trioxide-sim one --scenario raft --seed 3`: FAILED" in text
+    assert "| cluster | 2 | 0 | 0 | 20 | 60 |" in text and "| raft | 120 | 1 | 0 | 1190 |" in text
+    assert "`trioxide-sim one --scenario raft --seed 3` at" in text
+
+    # A failure of an earlier build stays open until a finding explains it.
+    sim.write_text(FAKE_SIM + "# another build\n")
+    results.with_name("commit").write_text("abc123")
+    assert prove("--seeds 1") == 0
+    assert "--seed 3` at `abc123`: FAILED" in page.read_text()
+    finding = {"commit": "abc123", "command": "one --scenario raft --seed 3"}
+    text = "\n".join(report.simulations(Results(tmp_path, sim), [finding]))
+    assert "| `abc123` | raft | 120 | 1 | 1 |" in text and "FAILED" not in text
 
 
 def test_the_report_has_the_commands_that_repeat_a_finding(tmp_path):
@@ -119,8 +129,8 @@ def test_the_report_has_the_commands_that_repeat_a_finding(tmp_path):
         '[[finding]]\ncommit = "abc123"\ncommand = "one --seed 7"\n'
         'violation = "A stale read."\ncause = "A lease."\nfix = "No lease."\n'
     )
-    commands = report.findings(path)[-1]
+    commands = report.findings(report.read_findings(path))[-1]
     assert "git worktree add --detach ../trioxide-finding-1 abc123\n" in commands
     assert "cargo run --release -p sim -- one --seed 7" in commands
     # The real file must have all fields, too.
-    report.findings(report.FINDINGS)
+    report.findings(report.read_findings(report.FINDINGS))
