@@ -117,6 +117,9 @@ def run(cluster, record, placed, rounds, away, resume_limit):
                 leader = cluster.wait_leader("om")
                 machine = placed[leader]
                 others = sorted({other.address for other in placed.values()} - {machine.address})
+                # The hardest single link to lose is the one to the SCM's leader.
+                scm_leader = placed[cluster.wait_leader("scm")].address
+                others.sort(key=lambda address: address != scm_leader)
                 cut = {
                     "all machines": [*others, GATEWAYS],
                     "the other members": others,

@@ -18,6 +18,7 @@ mod authority;
 mod background;
 mod config;
 mod convert;
+mod forwarding;
 mod leader;
 mod log;
 mod safe_mode;
@@ -27,5 +28,6 @@ mod wakeups;
 
 pub use authority::{AuthorityParts, SealError, StoredAuthorityError, stored_authority};
 pub use config::{Config, ConfigError, TokenKeySettings};
+pub use forwarding::Forwarding;
 pub use log::ScmCore;
 pub use service::{Parts, ScmService, StartError};

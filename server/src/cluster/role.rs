@@ -280,7 +280,8 @@ pub(crate) async fn scm(config: Config, parts: Parts) -> Result<(), Failed> {
     let watch = group_metrics::watch("scm", group.clone(), roster.all.len());
     start.stages.roles.spawn_until(watch);
     signer.hand_over(Arc::clone(&scm) as Arc<dyn enroll::Signer>);
-    service.begin(Arc::new(ScmServer(scm)));
+    service
+        .begin(Arc::new(scm::Forwarding { service: Arc::new(ScmServer(scm)), members: connect }));
     start.stages.roles.spawn_until(compose::watch_group(group, Arc::clone(&start.ready)));
     info!(name = start.name, %listen, "scm serving");
     until_stopped(admin, &host, &start.stages, &start.ready).await

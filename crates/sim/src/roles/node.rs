@@ -231,7 +231,8 @@ impl Start {
         let (clock, entropy) = (self.clock.clone(), self.entropy.clone());
         let parts = scm::Parts { group, machine, clock, entropy, authority: None };
         let scm = scm::ScmService::start(config, parts, self.shutdown.clone())?;
-        self.serve(vec![Arc::new(ScmServer(scm))]);
+        let (service, members) = (Arc::new(ScmServer(scm)), self.connector.clone());
+        self.serve(vec![Arc::new(scm::Forwarding { service, members })]);
         Ok(())
     }
 
