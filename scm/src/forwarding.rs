@@ -61,7 +61,7 @@ impl Forwarding {
         };
         let method = MethodId { service: self.id(), method };
         match self.members.caller(leader).call(method, cx, request).await {
-            // The OM may be able to call the leader itself. Earlier releases refuse forwarded calls.
+            // The OM may reach the leader itself. Earlier releases refuse forwarded calls.
             Err(CallFault::NotApplied(NotApplied::Unreachable(_) | NotApplied::Refused(_))) => {
                 local
             }
