@@ -10,7 +10,7 @@ use scm_core::commands::{
     AcknowledgeDeletions, Acknowledgement, FinishDeletions, ReleaseDeletions, RetainDeletions,
 };
 use scm_core::plan::deletions::{DeletionPlan, plan_deletions};
-use scm_core::plan::retained_deletions::{Attendance, RETENTION, Review, plan_retained};
+use scm_core::plan::retained_deletions::{RETENTION, Review, Visibility, plan_retained};
 use scm_core::rows::{DatanodeRow, all};
 use serde::Serialize;
 use types::Timestamp;
@@ -31,7 +31,7 @@ pub(super) struct DeletionReport {
 
 struct Plan {
     pending: DeletionPlan,
-    attendance: Attendance,
+    visibility: Visibility,
     release: ReleaseDeletions,
 }
 
@@ -43,15 +43,15 @@ impl Reconcile for BlockDeletion {
     async fn pass(&mut self, now: Timestamp) -> Result<PassStatus<DeletionReport>, PassError> {
         let scm = &*self.0;
         let acknowledged = self.note_acknowledgements().await?;
-        let Plan { pending: plan, attendance, release } = self.plan(now)?;
+        let Plan { pending: plan, visibility, release } = self.plan(now)?;
         let finished = plan.finished.len();
         if finished > 0 {
             let transactions = plan.finished;
-            match attendance {
-                Attendance::Complete => {
+            match visibility {
+                Visibility::Complete => {
                     scm.log().carry_out(FinishDeletions { transactions }).await?;
                 }
-                Attendance::Incomplete => {
+                Visibility::Partial => {
                     let until = now + RETENTION;
                     scm.log().carry_out(RetainDeletions { transactions, until }).await?;
                 }
@@ -113,17 +113,17 @@ impl BlockDeletion {
                         policy,
                     )?;
                     metrics::gauge!("scm_blocks_to_delete").set(state.deleting.blocks() as f64);
-                    let attendance = Attendance::new(&nodes, failed_disks(state, &nodes));
+                    let visibility = Visibility::new(&nodes, failed_disks(state, &nodes));
                     let review = Review {
                         view: &state.view,
                         nodes: &nodes,
                         copying: &copying,
-                        attendance,
+                        visibility,
                         now,
                     };
                     let cursor = &mut state.retained_cursor;
                     let release = plan_retained(tables, review, cursor, policy.rows_per_pass)?;
-                    Ok(Plan { pending: plan, attendance, release })
+                    Ok(Plan { pending: plan, visibility, release })
                 })
             })?
             .map_err(pass_fault)

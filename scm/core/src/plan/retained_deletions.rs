@@ -21,19 +21,19 @@ use crate::rows::{
 /// datanode that never returns would make the table grow forever.
 pub const RETENTION: Millis = Millis(4 * 24 * 3600 * 1000);
 
-/// Whether replicas may exist that the leader does not see.
+/// Whether the leader gets reports from all datanodes and disks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Attendance {
+pub enum Visibility {
     Complete,
-    Incomplete,
+    Partial,
 }
 
-impl Attendance {
+impl Visibility {
     pub fn new(nodes: &Nodes, failed_disks: usize) -> Self {
         // A superseded datanode has lost its disks.
-        let is_here =
+        let all_report =
             nodes.0.values().all(|one| one.health == Health::Healthy || one.is_superseded);
-        if is_here && failed_disks == 0 { Self::Complete } else { Self::Incomplete }
+        if all_report && failed_disks == 0 { Self::Complete } else { Self::Partial }
     }
 }
 
@@ -44,11 +44,11 @@ pub struct Review<'a> {
     pub nodes: &'a Nodes,
     /// Containers that are being copied to another datanode.
     pub copying: &'a BTreeSet<ContainerId>,
-    pub attendance: Attendance,
+    pub visibility: Visibility,
     pub now: Timestamp,
 }
 
-/// Reviews at most `max_rows` deletions from `cursor` on, and moves the cursor behind them. After
+/// Reviews at most `max_rows` deletions from `cursor` on, and moves the cursor past them. After
 /// the last row, the cursor returns to the start.
 pub fn plan_retained(
     tables: &dyn ReadTables,
@@ -72,7 +72,7 @@ pub fn plan_retained(
         let is_missed = review.view.replicas(deletion.container).any(|(datanode, _)| {
             !review.nodes.is_dead(datanode) && !deletion.done.contains(&datanode)
         });
-        let is_done_everywhere = review.attendance == Attendance::Complete
+        let is_done_everywhere = review.visibility == Visibility::Complete
             && !review.copying.contains(&deletion.container);
         if exists && is_missed {
             plan.repeat.push(transaction);
@@ -115,7 +115,7 @@ mod tests {
             view: &world.view,
             nodes: &nodes,
             copying: &BTreeSet::new(),
-            attendance: Attendance::new(&nodes, failed),
+            visibility: Visibility::new(&nodes, failed),
             now: Timestamp(now),
         };
         plan_retained(&world.tables, review, cursor, 2).expect("reads")
