@@ -148,7 +148,7 @@ pub struct Md5(#[cbor(with = "minicbor::bytes")] pub [u8; 16]);
 
 impl fmt::Display for Md5 {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // A listing has up to 1,000 ETags, and `{:032x}` takes several times as long.
+        // A listing has up to 1,000 ETags, so avoid the formatting machinery of `{:032x}`.
         const DIGITS: &[u8; 16] = b"0123456789abcdef";
         let digits =
             self.0.map(|byte| [byte >> 4, byte & 15].map(|half| DIGITS[usize::from(half)]));

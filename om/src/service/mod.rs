@@ -51,8 +51,7 @@ use runtime::{
 };
 use scm_api::Scm;
 use tables::StorageFault;
-use types::BucketPath;
-use types::{BlockLocation, RaftStatus};
+use types::{BlockLocation, BucketPath, RaftStatus};
 
 use crate::background::{
     CredentialCleanup, DirectoryPurge, EventDelivery, EventLimits, KeyDeletion, Lifecycle,

@@ -160,7 +160,7 @@ pub(crate) async fn run(dir: &Path, plan: &Plan) -> Report {
     }
     let phases = phases(&mut cluster, &inspector, &client, archive, &mut nemesis, plan);
     if let Err(violation) = phases.await {
-        // A phase gives up after another violation, which is not a second problem.
+        // A phase also fails after an earlier violation. Report only the earlier one.
         if cluster.violations.all().is_empty() {
             cluster.violations.add(violation);
         }

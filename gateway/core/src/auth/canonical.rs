@@ -59,7 +59,7 @@ fn build(head: &RequestHead, signed: &SignedRequest, path: &str, text: HeaderTex
         out.push(b'\n');
     }
     // A request with a repeated name is refused, but the error shows its canonical request. Write
-    // each header only once, so that a stranger cannot multiply a large value.
+    // each header only once, so that an unauthenticated client cannot inflate this text.
     let mut previous = None;
     for name in signed.signed_names().filter(|name| previous.replace(*name) != Some(*name)) {
         write_header(&mut out, name, signed.values(head, name), text);

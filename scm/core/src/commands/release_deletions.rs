@@ -6,7 +6,8 @@ use tables::{StorageFault, WriteTables};
 use super::Change;
 use crate::rows::{DeletionRow, RetainedDeletionRow, delete, get, put};
 
-/// Planned by [`plan_retained`](crate::plan::retained_deletions::plan_retained).
+/// Repeats or removes retained deletions. See
+/// [`plan_retained`](crate::plan::retained_deletions::plan_retained).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct ReleaseDeletions {
     /// Deletions that become pending again, because a replica may still have their blocks.
