@@ -91,7 +91,7 @@ console:
 	@server/console/scripts/build.sh
 
 release:
-	@test -x $(RELEASE) || echo 'The first build compiles about 230 libraries and takes 7 to 15 minutes on two cores.'
+	@test -x $(RELEASE) || echo 'The first build compiles about 230 libraries and takes 10 to 20 minutes on two slow cores.'
 	@$(MAKE) --no-print-directory console
 	cargo build --release --locked -p server
 

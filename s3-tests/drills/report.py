@@ -111,7 +111,7 @@ def findings(entries):
         """To repeat a violation, run its commands in a clone of the repository. They build the
         simulation from a commit that has the bug, which takes about seven minutes on two cores. The
         simulation then prints a line that begins with `VIOLATION`, and exits with status 1. Later
-        violations in the output follow from the first one. To clean up, run `git worktree remove`
+        violations in the output can follow from the first one. To clean up, run `git worktree remove`
         with the new directory."""
     )
     parts = ["## Violations found and fixed since the last release"]

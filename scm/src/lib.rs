@@ -2,9 +2,10 @@
 //! on their containers, and makes sure that every container stays fully replicated.
 //!
 //! State is stored in `scm-core` rows and replicated by `raft-node`. Only the leader serves calls,
-//! except for `roles`. It receives the heartbeats, keeps a view of the cluster in memory, and sends
-//! commands with its replies. Its background services turn the rows and the cluster view into plans
-//! (`scm_core::plan`), and carry them out: as log entries, or as commands to datanodes.
+//! except for `roles`; followers forward the OM's calls to it. The leader receives the heartbeats,
+//! keeps a view of the cluster in memory, and sends commands with its replies. Its background
+//! services turn the rows and the cluster view into plans (`scm_core::plan`), and carry them out:
+//! as log entries, or as commands to datanodes.
 //!
 //! Two rules always hold:
 //! - A new leader begins in safe mode, with an empty cluster view. It asks all datanodes for full
