@@ -93,7 +93,18 @@ def distribute(cluster):
     return placed
 
 
-def run(cluster, record, placed, rounds, away, resume_limit):
+def separate_scm_leader(cluster, placed, machine):
+    """Returns the machine of the SCM's leader, after moving the leadership away from `machine`."""
+    leader = cluster.wait_leader("scm")
+    if placed[leader] is machine:
+        cluster.admin("scm", "transfer")
+        leader = cluster.wait_leader("scm", other_than=leader)
+        # Let all processes find the new leader before the link to it is cut.
+        time.sleep(3)
+    return placed[leader]
+
+
+def run(cluster, record, placed, rounds, away, resume_limit, writes):
     boto(cluster.s3_urls()[0], cluster.keys, retries=8).create_bucket(Bucket="drill")
     load = Workload(
         cluster.s3_urls(),
@@ -105,9 +116,9 @@ def run(cluster, record, placed, rounds, away, resume_limit):
         read_back=True,
     )
 
-    def wait_for_writes():
-        began = time.monotonic()
-        wait_until(lambda: load.writes_since(began) >= 20 or load.violations, 120, "20 more writes")
+    def wait_for_writes(count=20):
+        began, what = time.monotonic(), f"{count} more writes"
+        wait_until(lambda: load.writes_since(began) >= count or load.violations, 120, what)
         load.raise_violations()
 
     with load, record.registers(cluster.s3_urls(), cluster.keys, "partition"):
@@ -117,18 +128,14 @@ def run(cluster, record, placed, rounds, away, resume_limit):
                 leader = cluster.wait_leader("om")
                 machine = placed[leader]
                 others = sorted({other.address for other in placed.values()} - {machine.address})
-                # The hardest single link to lose is the one to the SCM's leader.
-                scm_leader = placed[cluster.wait_leader("scm")].address
-                others.sort(key=lambda address: address != scm_leader)
-                cut = {
-                    "all machines": [*others, GATEWAYS],
-                    "the other members": others,
-                    "one other member": others[:1],
-                }[fault]
+                if fault == "one other member":
+                    cut, count = [separate_scm_leader(cluster, placed, machine).address], writes
+                else:
+                    cut, count = [*others, GATEWAYS] if fault == "all machines" else others, 20
                 at = time.monotonic()
                 machine.blackhole("add", cut)
                 time.sleep(away)
-                wait_for_writes()
+                wait_for_writes(count)
                 record.add_outage(f"OM leader cut off from {fault}", load.longest_gap(at))
                 if fault != "one other member":
                     # A leader that keeps its role was not cut off.
@@ -151,6 +158,12 @@ def main():
     parser.add_argument(
         "--resume", type=float, default=5.0, help="seconds until writes must resume"
     )
+    parser.add_argument(
+        "--writes",
+        type=int,
+        default=2000,
+        help="writes while the OM and SCM leaders are apart; the default uses up the leased blocks",
+    )
     options = parser.parse_args()
     create_network()
     with recording(options) as (folder, record):
@@ -158,7 +171,15 @@ def main():
         placed = distribute(cluster)
         try:
             cluster.start().wait_ready(*cluster.names("gateway"), timeout=180).wait_writable()
-            run(cluster, record, placed, options.rounds, options.away, options.resume)
+            run(
+                cluster,
+                record,
+                placed,
+                options.rounds,
+                options.away,
+                options.resume,
+                options.writes,
+            )
         finally:
             cluster.kill(*cluster.names())
 

@@ -49,7 +49,7 @@ def test_a_cluster_under_load_survives_network_partitions(tmp_path):
     # The drill moves its own process to another network. `make drill-partition` checks the real
     # limit, on an idle machine.
     command = [sys.executable, *"-m drills.partition --rounds 1 --away 1 --resume 60".split()]
-    command += ["--bin", binary(), "--output", tmp_path]
+    command += ["--writes", "20", "--bin", binary(), "--output", tmp_path]
     with subprocess.Popen(command, cwd=ROOT / "s3-tests") as drill:
         try:
             assert drill.wait() == 0
