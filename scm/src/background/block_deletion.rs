@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use runtime::{PassError, PassStatus, Reconcile, Requeue};
 use scm_core::cluster_view::Nodes;
 use scm_core::commands::{
-    AcknowledgeDeletions, Acknowledgement, FinishDeletions, ReleaseDeletions, RetainDeletions,
+    AcknowledgeDeletions, Acknowledgement, ReleaseDeletions, RetainDeletions,
 };
 use scm_core::plan::deletions::{DeletionPlan, plan_deletions};
 use scm_core::plan::retained_deletions::{RETENTION, Review, Visibility, plan_retained};
@@ -31,7 +31,6 @@ pub(super) struct DeletionReport {
 
 struct Plan {
     pending: DeletionPlan,
-    visibility: Visibility,
     release: ReleaseDeletions,
 }
 
@@ -43,19 +42,11 @@ impl Reconcile for BlockDeletion {
     async fn pass(&mut self, now: Timestamp) -> Result<PassStatus<DeletionReport>, PassError> {
         let scm = &*self.0;
         let acknowledged = self.note_acknowledgements().await?;
-        let Plan { pending: plan, visibility, release } = self.plan(now)?;
+        let Plan { pending: plan, release } = self.plan(now)?;
         let finished = plan.finished.len();
         if finished > 0 {
-            let transactions = plan.finished;
-            match visibility {
-                Visibility::Complete => {
-                    scm.log().carry_out(FinishDeletions { transactions }).await?;
-                }
-                Visibility::Partial => {
-                    let until = now + RETENTION;
-                    scm.log().carry_out(RetainDeletions { transactions, until }).await?;
-                }
-            }
+            let retain = RetainDeletions { transactions: plan.finished, until: now + RETENTION };
+            scm.log().carry_out(retain).await?;
             metrics::counter!("scm_deletions_finished_total").increment(finished as u64);
         }
         if !release.is_empty() {
@@ -123,7 +114,7 @@ impl BlockDeletion {
                     };
                     let cursor = &mut state.retained_cursor;
                     let release = plan_retained(tables, review, cursor, policy.rows_per_pass)?;
-                    Ok(Plan { pending: plan, visibility, release })
+                    Ok(Plan { pending: plan, release })
                 })
             })?
             .map_err(pass_fault)

@@ -6,8 +6,8 @@ use tables::{StorageFault, WriteTables};
 use super::Change;
 use crate::rows::{DeletionRow, delete, get};
 
-/// The leader proposes this when every existing replica has freed the blocks and the container has
-/// its configured number of replicas.
+/// This command is only in logs of earlier releases. The leader now proposes
+/// [`RetainDeletions`](super::RetainDeletions).
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct FinishDeletions {
     #[n(0)]

@@ -7,8 +7,8 @@ use types::Timestamp;
 use super::Change;
 use crate::rows::{DeletionRow, RetainedDeletionRow, delete, get, put};
 
-/// The leader proposes this instead of [`FinishDeletions`](super::FinishDeletions) while a datanode
-/// or a disk is absent.
+/// The leader proposes this when every known replica has freed the blocks and the container has its
+/// configured number of replicas.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct RetainDeletions {
     #[n(0)]

@@ -2,9 +2,8 @@
 //!
 //! A deletion does not wait for a dead datanode or a failed disk whose replica has been replaced.
 //! That replica can return with the deleted blocks, and can then be copied. The SCM therefore
-//! retains every deletion that it finishes while anything is absent, and repeats it when a replica
-//! appears that has not carried it out. Repeating a deletion is always safe, because block ids are
-//! never reused.
+//! retains every finished deletion for a while, and repeats it when a replica appears that has not
+//! carried it out. Repeating a deletion is always safe, because block ids are never reused.
 
 use std::collections::BTreeSet;
 
@@ -17,9 +16,13 @@ use crate::rows::{
     ContainerPhase, ContainerRow, RetainedDeletionRow, ScanControl, for_each_row, get,
 };
 
-/// How long a deletion is retained: enough for a repair after a long weekend. Without a limit, a
-/// datanode that never returns would make the table grow forever.
+/// How long a deletion is retained while a datanode or a disk is absent: enough for a repair after
+/// a long weekend. Without a limit, a datanode that never returns would make the table grow forever.
 pub const RETENTION: Millis = Millis(4 * 24 * 3600 * 1000);
+
+/// How long a deletion is retained even if nothing seems to be absent. A datanode that has just
+/// stopped still counts as healthy, and it may have a replica that it has not reported yet.
+const MIN_RETENTION: Millis = Millis(10 * 60 * 1000);
 
 /// Whether the leader gets reports from all datanodes and disks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,7 +75,9 @@ pub fn plan_retained(
         let is_missed = review.view.replicas(deletion.container).any(|(datanode, _)| {
             !review.nodes.is_dead(datanode) && !deletion.done.contains(&datanode)
         });
+        let finished = until - RETENTION;
         let is_done_everywhere = review.visibility == Visibility::Complete
+            && review.now >= finished + MIN_RETENTION
             && !review.copying.contains(&deletion.container);
         if exists && is_missed {
             plan.repeat.push(transaction);
@@ -91,7 +96,8 @@ mod tests {
     use crate::plan::testing::{DEAD_AFTER, World};
     use crate::rows::{DeletionRow, all};
 
-    const UNTIL: Timestamp = Timestamp(1000);
+    /// Expiry of the deletions, which are finished at time 0.
+    const UNTIL: Timestamp = Timestamp(RETENTION.0);
 
     /// Returns a cluster in which datanode 3 is dead and has missed the deletions 1 to 3.
     fn with_missed_deletions() -> (World, ContainerId) {
@@ -122,7 +128,7 @@ mod tests {
     }
 
     fn plan(world: &World) -> ReleaseDeletions {
-        plan_from(world, &mut 0, 0, 0)
+        plan_from(world, &mut 0, 0, MIN_RETENTION.0)
     }
 
     #[test]
@@ -149,8 +155,17 @@ mod tests {
     fn a_deletion_is_forgotten_when_all_datanodes_and_disks_are_back() {
         let (mut world, _) = with_missed_deletions();
         world.report(3, crate::cluster_view::Scope::Everything, []);
-        assert!(plan_from(&world, &mut 0, 1, 0).is_empty(), "a disk has failed");
+        assert!(plan_from(&world, &mut 0, 1, MIN_RETENTION.0).is_empty(), "a disk has failed");
         assert_eq!(plan(&world).forget, [1, 2]);
+    }
+
+    #[test]
+    fn a_deletion_is_repeated_for_a_replica_that_a_healthy_datanode_reports_late() {
+        let (mut world, container) = with_missed_deletions();
+        world.report(3, crate::cluster_view::Scope::Everything, []);
+        assert!(plan_from(&world, &mut 0, 0, MIN_RETENTION.0 - 1).is_empty());
+        world.hold(3, container, ReplicaPhase::Closed, 7);
+        assert_eq!(plan(&world).repeat, [1, 2]);
     }
 
     #[test]
