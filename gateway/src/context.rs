@@ -48,6 +48,8 @@ pub(crate) struct Shared {
     pub(crate) owners: OwnerCache,
     pub(crate) audit: Arc<dyn AuditSink>,
     pub(crate) metrics: CallMetrics,
+    pub(crate) read_bytes: metrics::Counter,
+    pub(crate) written_bytes: metrics::Counter,
     pub(crate) access_logs: Arc<AccessLogs>,
     /// Identifies this gateway in `x-amz-id-2`.
     pub(crate) host_id: String,

@@ -89,6 +89,8 @@ impl Gateway {
                 histogram: "gateway_request_seconds",
                 label: "operation",
             }),
+            read_bytes: metrics::counter!("gateway_read_bytes_total"),
+            written_bytes: metrics::counter!("gateway_written_bytes_total"),
             access_logs: Arc::new(AccessLogs::new(config.access_logs.clone())),
             config,
         };

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bucket_config::notification::is_destination;
 use om_api::BucketLayout;
-use types::{Millis, Replication};
+use types::{InlineData, Millis, Replication};
 use zeroize::Zeroizing;
 
 use crate::notifications::Destination;
@@ -76,6 +76,11 @@ pub struct Config {
     /// crash in that window leaks the write's blocks. A larger write waits until its session has
     /// been fsynced.
     pub small_write: u64,
+    /// Maximum size of an object that the OM stores inline. Zero disables inline objects.
+    pub max_inline_size: u64,
+    /// Number of inline objects from which new objects go to the datanodes, however small they are.
+    /// This limits the size of the namespace and of its snapshots.
+    pub max_inline_objects: u64,
     /// Maximum size of one PUT, part or copy. The default is S3's limit.
     pub max_put: u64,
     /// Maximum size of an object.
@@ -151,6 +156,8 @@ impl Config {
             storage_classes: BTreeMap::new(),
             block_size: 128 * MIB,
             small_write: 64 * KIB,
+            max_inline_size: 4 * KIB,
+            max_inline_objects: 1_000_000,
             max_put: 5 * GIB,
             max_object: 5 * TIB,
             min_part: 5 * MIB,
@@ -193,6 +200,9 @@ impl Config {
                 "storage_classes",
                 "STANDARD cannot be configured here: it always uses the default replication",
             );
+        }
+        if self.max_inline_size > InlineData::MAX_LENGTH {
+            return wrong("max_inline_size", "must not exceed 32 KiB");
         }
         if self.max_put > self.max_object {
             return wrong("max_put", "must not exceed max_object");

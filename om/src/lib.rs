@@ -9,6 +9,7 @@
 //! - A write's blocks are in the log before its commit, so after a crash they are either linked to
 //!   an object or freed. Only the few blocks of a small write can leak (`small_write` in
 //!   `config.rs`).
+//! - A small object needs no block. Its bytes are in the log entry of its commit.
 //! - Secrets are decrypted only here. The OM returns a secret only once, when it is created. After
 //!   that, it returns only keys derived from the secret.
 

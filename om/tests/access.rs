@@ -268,6 +268,7 @@ async fn conditions_on_etags_need_permission_to_read() {
             encryption: None,
             storage_class: None,
             appends_to: None,
+            may_inline: false,
         };
         photos.node.om.open_key(cx(), request)
     };

@@ -67,6 +67,7 @@ async fn directories_are_created_renamed_and_deleted_with_their_contents() {
         encryption: None,
         storage_class: None,
         appends_to: None,
+        may_inline: false,
     };
     let refused = node.om.open_key(cx(), below_file).await;
     let conflict = OpenKeyRejected::Path(PathConflict::BelowFile);

@@ -66,6 +66,7 @@ async fn open(
         encryption,
         storage_class: None,
         appends_to: None,
+        may_inline: false,
     };
     node.om.open_key(cx(), request).await
 }

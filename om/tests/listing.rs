@@ -36,6 +36,7 @@ async fn node_with_keys() -> (TempDir, Node, Requester) {
                     encryption: None,
                     storage_class: None,
                     appends_to: None,
+                    may_inline: false,
                 };
                 let opened = node.om.open_key(cx(), open).await.expect("can be written");
                 node.om

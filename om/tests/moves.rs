@@ -104,6 +104,7 @@ async fn a_write_to_an_unknown_storage_class_gets_no_blocks() {
         encryption: None,
         storage_class: Some(class.into()),
         appends_to: None,
+        may_inline: false,
     };
     for class in ["GLACIER", "safer", ""] {
         let refused = node.om.open_key(cx(), open(class)).await.expect_err("no such class");

@@ -364,6 +364,7 @@ async fn a_range_returns_only_its_blocks_and_a_pinned_read_notices_a_new_object(
         encryption: None,
         storage_class: None,
         appends_to: None,
+        may_inline: false,
     };
     let opened = node.om.open_key(cx(), open).await.expect("can be written");
     assert_eq!(opened.blocks.len(), 3);
@@ -408,6 +409,7 @@ async fn an_empty_object_needs_no_block() {
         encryption: None,
         storage_class: None,
         appends_to: None,
+        may_inline: false,
     };
     let opened = node.om.open_key(cx(), open).await.expect("can be written");
     assert_eq!(opened.blocks, []);

@@ -146,6 +146,7 @@ async fn writes_above_the_quota_are_refused_when_blocks_are_allocated_and_at_the
         encryption: None,
         storage_class: None,
         appends_to: None,
+        may_inline: false,
     };
     let exceeded = |added| QuotaExceeded {
         scope: QuotaScope::Bucket,

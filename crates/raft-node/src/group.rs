@@ -388,6 +388,11 @@ impl Group {
         (members.get_joint_config().clone(), others.collect())
     }
 
+    /// Whether no other member can become the leader.
+    pub fn is_only_voter(&self) -> bool {
+        self.0.adapter.is_only_voter(self.0.me)
+    }
+
     pub fn is_leader(&self) -> bool {
         self.0.raft.is_leader()
     }

@@ -40,6 +40,15 @@ pub type Visitor<'a> = dyn FnMut(&[u8], &[u8]) -> Result<Visit, StorageFault> + 
 pub trait ReadTables {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>, StorageFault>;
 
+    /// Like [`Self::get`], but a fault fails only this call and does not stop the replica.
+    fn get_without_stopping(
+        &self,
+        table: Table,
+        key: &[u8],
+    ) -> Result<Option<Vec<u8>>, StorageFault> {
+        self.get(table, key)
+    }
+
     /// Visits rows in key order, starting with the first one at or after `from`, until the visitor
     /// stops the scan or the table ends.
     fn scan(&self, table: Table, from: &[u8], visit: &mut Visitor<'_>) -> Result<(), StorageFault>;
@@ -62,6 +71,13 @@ pub trait WriteTables: ReadTables {
 impl<T: ReadTables + ?Sized> ReadTables for &T {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>, StorageFault> {
         (**self).get(table, key)
+    }
+    fn get_without_stopping(
+        &self,
+        table: Table,
+        key: &[u8],
+    ) -> Result<Option<Vec<u8>>, StorageFault> {
+        (**self).get_without_stopping(table, key)
     }
     fn scan(&self, table: Table, from: &[u8], visit: &mut Visitor<'_>) -> Result<(), StorageFault> {
         (**self).scan(table, from, visit)

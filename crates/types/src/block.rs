@@ -5,7 +5,7 @@ use std::fmt;
 use bytes::Bytes;
 use minicbor::{Decode, Encode};
 
-use crate::{ContainerId, DatanodeId, PipelineId};
+use crate::{ContainerId, DatanodeId, LogIndex, PipelineId};
 
 /// Identifies a block, the unit that the OM allocates and a datanode stores. `local` is unique
 /// within the container and never reused.
@@ -15,6 +15,44 @@ pub struct BlockId {
     pub container: ContainerId,
     #[n(1)]
     pub local: u64,
+}
+
+impl BlockId {
+    /// Container of the blocks that the OM stores itself. The SCM numbers containers from 1.
+    const INLINE: ContainerId = ContainerId(0);
+
+    /// Returns the id of the bytes that an entry of the OM's log stores inline.
+    pub fn inline(entry: LogIndex) -> Self {
+        Self { container: Self::INLINE, local: entry.0 }
+    }
+
+    pub fn is_inline(self) -> bool {
+        self.container == Self::INLINE
+    }
+}
+
+/// Bytes of a small object, which the OM stores instead of the datanodes.
+#[derive(Clone, PartialEq, Eq, Encode, Decode)]
+#[cbor(transparent)]
+pub struct InlineData(#[cbor(with = "crate::block::byte_string")] pub Bytes);
+
+impl InlineData {
+    /// Maximum length in bytes, regardless of the configuration.
+    pub const MAX_LENGTH: u64 = 32 << 10;
+
+    /// Returns `length` bytes from `offset` on, or `None` if there are not enough bytes.
+    pub fn slice(&self, offset: u64, length: u64) -> Option<Bytes> {
+        let start = usize::try_from(offset).ok()?;
+        let end = start.checked_add(usize::try_from(length).ok()?)?;
+        (end <= self.0.len()).then(|| self.0.slice(start..end))
+    }
+}
+
+/// Omits the bytes, which must not appear in logs.
+impl fmt::Debug for InlineData {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "InlineData({} bytes)", self.0.len())
+    }
 }
 
 impl fmt::Display for BlockId {
@@ -93,12 +131,23 @@ pub struct BlockLocation {
     pub length: u64,
     /// Block access token, opaque to all but its issuer and the datanodes.
     #[n(4)]
-    #[cbor(with = "crate::block::token_bytes")]
+    #[cbor(with = "crate::block::byte_string")]
     pub token: Bytes,
+    /// Bytes of an inline block, which has no replicas and no token. `None` for other blocks.
+    #[n(5)]
+    pub inline: Option<InlineData>,
+}
+
+impl BlockLocation {
+    /// Returns the location of a block that the OM stores inline.
+    pub fn inline(block: BlockId, length: u64, data: InlineData) -> Self {
+        let (pipeline, replicas, token) = (PipelineId(0), Vec::new(), Bytes::new());
+        Self { block, pipeline, replicas, length, token, inline: Some(data) }
+    }
 }
 
 /// Encodes `Bytes` as a CBOR byte string.
-pub(crate) mod token_bytes {
+pub(crate) mod byte_string {
     use bytes::Bytes;
     use minicbor::decode::{Decoder, Error as DecodeError};
     use minicbor::encode::{Encoder, Error as EncodeError, Write};

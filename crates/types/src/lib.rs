@@ -23,7 +23,7 @@ pub use acl::{
     Acl, AclGroup, AclPermission, AclRequest, CannedAcl, Grant, GrantRequest, Grantee, GranteeName,
 };
 pub use address::{BucketAddress, BucketPath};
-pub use block::{BlockId, BlockLocation, Endpoint, Replica, Replication};
+pub use block::{BlockId, BlockLocation, Endpoint, InlineData, Replica, Replication};
 pub use checksum::{
     Checksum, ChecksumAlgorithm, ChecksumType, ETag, InvalidChecksum, Md5, RangeSource,
 };

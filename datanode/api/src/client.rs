@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 use futures_util::FutureExt;
 use quick_cache::sync::Cache;
 use rpc::CallContext;
-use types::{BlockLocation, DatanodeId, PipelineId, Replica, RequestId};
+use types::{BlockLocation, DatanodeId, InlineData, PipelineId, Replica, RequestId};
 
 use crate::reader::{ObjectReader, Piece, ReadFailed};
-use crate::{BlockAccess, BlockChecksums, BlockWriter, ByteStream, ReadChecksums};
+use crate::{BlockAccess, BlockChecksums, BlockWriter, ByteStream, ChunkChecksums, ReadChecksums};
 
 #[derive(Debug, Clone)]
 pub struct ClientConfig {
@@ -97,6 +97,10 @@ impl BlockClient {
         location: &BlockLocation,
         request: RequestId,
     ) -> Option<BlockChecksums> {
+        if let Some(InlineData(bytes)) = &location.inline {
+            let (length, checksums) = (bytes.len() as u64, ChunkChecksums::compute(bytes));
+            return Some(BlockChecksums { length, checksums });
+        }
         for replica in self.hints.in_order(&location.replicas, self.config.avoid_for) {
             let cx = CallContext::local(request, self.config.read_stall);
             let read = ReadChecksums { block: location.block, token: location.token.clone() };

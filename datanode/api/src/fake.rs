@@ -105,6 +105,7 @@ pub(crate) fn location(replicas: u64) -> BlockLocation {
         replicas: (1..=replicas).map(replica).collect(),
         length: 64 << 20,
         token: Bytes::from_static(b"token"),
+        inline: None,
     }
 }
 

@@ -169,7 +169,11 @@ impl OpenPiece {
             bytes: stream::empty().boxed(),
             reasons: Vec::new(),
         };
-        opening.go_on().await?;
+        let Piece { location, offset, length } = &opening.piece;
+        match location.inline.as_ref().and_then(|data| data.slice(*offset, *length)) {
+            Some(data) => opening.bytes = stream::iter([Ok(data)]).boxed(),
+            None => opening.go_on().await?,
+        }
         Ok(opening)
     }
 

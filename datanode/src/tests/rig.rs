@@ -532,6 +532,7 @@ pub(super) fn location(local: u64, nodes: &[&Node], access: Access, length: u64)
         replicas: nodes.iter().map(|node| node.replica()).collect(),
         length,
         token: seal(Target::Block(block(local)), access, length),
+        inline: None,
     }
 }
 

@@ -50,6 +50,16 @@ pub(crate) struct Located {
     pub(crate) opening: Option<(ContentKey, DecryptionParameters)>,
 }
 
+impl Located {
+    /// Returns the bytes of a small range, if the OM has sent exactly those.
+    fn inline_bytes(&self, range: ByteRange) -> Option<Bytes> {
+        let ([piece], None) = (self.pieces.as_slice(), &self.opening) else { return None };
+        let data = piece.location.inline.as_ref().filter(|data| data.0.len() as u64 <= SMALL)?;
+        let is_exact = (piece.object_offset, piece.length) == (range.first(), range.length());
+        data.slice(piece.block_offset, piece.length).filter(|_| is_exact)
+    }
+}
+
 /// Returns a response body with the bytes in `range` of an object.
 pub(crate) async fn read_object(
     cx: &OpContext,
@@ -59,10 +69,13 @@ pub(crate) async fn read_object(
 ) -> Result<ReplyBody, S3Error> {
     let Some(range) = range else { return Ok(ReplyBody::empty()) };
     let reservation = ResponseMemory::wait(cx, range.length()).await?;
+    cx.shared.read_bytes.increment(range.length());
+    if let Some(bytes) = located.inline_bytes(range) {
+        return Ok(ReplyBody::Whole(bytes));
+    }
     let is_part = located.pieces.first().is_some_and(|piece| piece.length > range.length());
     let mut reader =
         ReadObject { step: reservation.step, ..ReadObject::new(cx, source, located, Some(range)) };
-    metrics::counter!("gateway_read_bytes_total").increment(range.length());
     if range.length() <= MAX_WHOLE {
         let whole = reader.whole().await?;
         // Copy small ranges of a long piece, because a slice would keep the whole piece in memory.

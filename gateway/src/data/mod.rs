@@ -11,4 +11,4 @@ pub(crate) use crate::request_body::RequestBody;
 pub(crate) use crate::upload_cache::{UploadCache, UploadProperties};
 pub(crate) use download::{Located, ObjectSource, ReadObject, read_object, unreadable};
 pub(crate) use response_memory::PageMemory;
-pub(crate) use upload::{BlockSink, receive};
+pub(crate) use upload::{BlockSink, receive, receive_inline};

@@ -19,7 +19,7 @@ use om_api::{
 use rpc::{CallContext, CallError};
 use tracing::{debug, warn};
 use types::sealed::stored_length;
-use types::{BlockLocation, ObjectKey, PipelineId};
+use types::{BlockLocation, InlineData, ObjectKey, PipelineId};
 
 use crate::context::{CallIds, OpContext, Shared};
 use crate::memory::{MAX_PIECE, MemoryReservation};
@@ -336,6 +336,31 @@ pub(crate) async fn receive(
     let stored: u64 = blocks.iter().map(|block| block.length).sum();
     let expected = if is_encrypted { stored_length(summary.length) } else { summary.length };
     assert_eq!(stored, expected, "the blocks must contain the whole body");
-    metrics::counter!("gateway_written_bytes_total").increment(summary.length);
+    sink.shared.written_bytes.increment(summary.length);
     Ok((summary, blocks))
+}
+
+/// Reads the body of an object that the OM stores inline. `length` is its declared length.
+pub(crate) async fn receive_inline(
+    cx: &mut OpContext,
+    mut decoder: BodyDecoder,
+    length: u64,
+) -> Result<(BodySummary, InlineData), S3Error> {
+    let length = usize::try_from(length.min(InlineData::MAX_LENGTH)).unwrap_or(0);
+    let mut whole = Vec::with_capacity(length);
+    while let Some(bytes) = cx.body.next().await? {
+        decoder.push(bytes);
+        while let Some(data) = decoder.pull()? {
+            // The decoder refuses more bytes than were declared. This check also bounds the buffer
+            // if the OM has admitted too large an object.
+            if data.len() > length - whole.len() {
+                return Err(S3ErrorCode::EntityTooLarge.into());
+            }
+            whole.extend_from_slice(&data);
+        }
+    }
+    let summary = decoder.finish()?;
+    assert_eq!(whole.len() as u64, summary.length, "the decoder counts the bytes that it returns");
+    cx.shared.written_bytes.increment(summary.length);
+    Ok((summary, InlineData(whole.into())))
 }

@@ -62,6 +62,7 @@ pub(crate) async fn write_log_object(
         encryption: None,
         storage_class: None,
         appends_to: None,
+        may_inline: false,
     };
     let is_final = |rejected: &OpenKeyRejected| {
         matches!(
@@ -115,6 +116,7 @@ pub(crate) async fn write_log_object(
         condition: WriteCondition::Always,
         lock: None,
         parent: None,
+        inline: None,
     };
     match shared.om.commit_key(call(), commit).await {
         Ok(_) => Ok(()),

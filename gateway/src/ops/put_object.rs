@@ -1,21 +1,21 @@
 //! `PutObject`.
 
 use gateway_core::metadata::parse_storage_class;
-use gateway_core::payload::{EtagDigest, PayloadPlan};
+use gateway_core::payload::{BodySummary, EtagDigest, PayloadPlan};
 use gateway_core::{S3Error, S3ErrorCode, lock};
 use http::StatusCode;
 use om_api::{
     CommitKey, CommitRejected, KeyCommitted, ObjectAttributes, ObjectChecksum, OpenKey,
-    OpenKeyRejected, OpenedKey, WriteCondition,
+    OpenKeyRejected, OpenedKey, WriteCondition, WriteSession,
 };
 use rpc::CallError;
-use types::{BucketPath, ChecksumAlgorithm, ChecksumType, ObjectId, ObjectKey, ObjectLock};
+use types::{BucketPath, ChecksumAlgorithm, ChecksumType, ETag, ObjectId, ObjectKey, ObjectLock};
 
 use super::attributes::{parse_attributes, parse_write_condition, set_checksum, set_expiration};
 use super::encryption::{EncryptionRequest, ResponseEncryption, Sealing};
 use super::versions::{no_object_lock, set_uploaded_version};
 use crate::context::OpContext;
-use crate::data::{BlockSink, receive};
+use crate::data::{BlockSink, receive, receive_inline};
 use crate::operation::{Operation, S3Request};
 use crate::rejections::{
     call_failed, no_blocks, no_such_key, path_conflict, precondition_failed, quota_exceeded,
@@ -74,7 +74,11 @@ impl Operation for PutObject {
     async fn run(mut self, cx: &mut OpContext) -> Result<Stored, S3Error> {
         lock::check_until(self.lock.and_then(|lock| lock.retention), cx.shared.clock.now())?;
         let reservation = cx.reserve_for_upload(self.plan.length(), self.may_write(cx)).await?;
-        let mut opened = self.open(cx, None).await?;
+        let request = OpenKey { may_inline: true, ..self.opening(cx, None)? };
+        let mut opened = open_key(cx, request, &self.encryption).await?;
+        if opened.is_inline {
+            return self.store_inline(cx, opened.session).await;
+        }
         let sealed = opened.encryption.take();
         let mut sink = BlockSink::new(cx, opened, reservation);
         let sealing = Sealing::new(sealed, self.encryption.customer())?;
@@ -83,24 +87,8 @@ impl Operation for PutObject {
         }
         let decoder = cx.decoder(self.plan.clone(), EtagDigest::Needed, MAX_PUT)?;
         let (summary, blocks) = receive(&mut cx.body, decoder, &mut sink).await?;
-        cx.log(|details| details.object_size = Some(summary.length));
-        let md5 = summary.md5.ok_or_else(|| S3Error::new(S3ErrorCode::InternalError))?;
-        let etag = Sealing::etag(sealing.as_ref(), md5)?;
-        let commit = CommitKey {
-            by: cx.by(),
-            session: sink.into_session(),
-            bucket: self.bucket.clone(),
-            key: self.key.clone(),
-            blocks,
-            etag,
-            checksum: summary
-                .checksum
-                .map(|checksum| ObjectChecksum { checksum, kind: ChecksumType::FullObject }),
-            attributes: std::mem::take(&mut self.attributes),
-            condition: self.condition.clone(),
-            lock: self.lock,
-            parent: None,
-        };
+        let etag = etag(&summary, sealing.as_ref())?;
+        let commit = CommitKey { blocks, ..self.commit(cx, sink.into_session(), etag, summary) };
         let committed = commit_key(cx, commit).await?;
         let encryption = ResponseEncryption::new(
             sealing.as_ref().map(Sealing::scheme),
@@ -129,7 +117,53 @@ pub(super) fn render_committed(committed: KeyCommitted) -> Reply {
     reply
 }
 
+fn etag(summary: &BodySummary, sealing: Option<&Sealing>) -> Result<ETag, S3Error> {
+    let md5 = summary.md5.ok_or_else(|| S3Error::new(S3ErrorCode::InternalError))?;
+    Sealing::etag(sealing, md5)
+}
+
 impl PutObject {
+    /// Receives a small object, and sends its bytes to the OM together with the commit.
+    async fn store_inline(
+        &mut self,
+        cx: &mut OpContext,
+        session: WriteSession,
+    ) -> Result<Stored, S3Error> {
+        let decoder = cx.decoder(self.plan.clone(), EtagDigest::Needed, MAX_PUT)?;
+        let (summary, data) = receive_inline(cx, decoder, self.plan.length().unwrap_or(0)).await?;
+        let etag = etag(&summary, None)?;
+        let commit = CommitKey { inline: Some(data), ..self.commit(cx, session, etag, summary) };
+        let committed = commit_key(cx, commit).await?;
+        Ok(Stored { committed, encryption: ResponseEncryption::new(None, None) })
+    }
+
+    /// Returns the commit for a received body, without its blocks or bytes.
+    fn commit(
+        &mut self,
+        cx: &OpContext,
+        session: WriteSession,
+        etag: ETag,
+        summary: BodySummary,
+    ) -> CommitKey {
+        cx.log(|details| details.object_size = Some(summary.length));
+        CommitKey {
+            by: cx.by(),
+            session,
+            bucket: self.bucket.clone(),
+            key: self.key.clone(),
+            blocks: Vec::new(),
+            etag,
+            checksum: summary
+                .checksum
+                .map(|checksum| ObjectChecksum { checksum, kind: ChecksumType::FullObject }),
+            attributes: std::mem::take(&mut self.attributes),
+            condition: self.condition.clone(),
+            lock: self.lock,
+            parent: None,
+            inline: None,
+        }
+    }
+
     /// Opens a write session. `appends_to` is the object that the bytes are appended to, if there
     /// is one.
     pub(super) async fn open(
@@ -151,6 +185,7 @@ impl PutObject {
             encryption: self.encryption.wanted(cx)?,
             storage_class: self.storage_class.clone(),
             appends_to,
+            may_inline: false,
         })
     }
 

@@ -306,6 +306,7 @@ impl Command<'_> {
             encryption: None,
             storage_class: None,
             appends_to: None,
+            may_inline: false,
         };
         let opened = self.cx.om().open_key(self.cx.call(), open).await.map_err(open_refused)?;
         let commit = CommitKey {
@@ -320,6 +321,7 @@ impl Command<'_> {
             condition: WriteCondition::IfAbsent,
             lock: None,
             parent: None,
+            inline: None,
         };
         self.cx.om().commit_key(self.cx.call(), commit).await.map_err(commit_refused)?;
         Ok(())

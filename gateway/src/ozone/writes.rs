@@ -478,6 +478,7 @@ impl Command<'_> {
             encryption: None,
             storage_class: None,
             appends_to: None,
+            may_inline: false,
         };
         let mut opened = self.cx.om().open_key(self.cx.call(), open).await.map_err(open_refused)?;
         let parent = self.prepare_parent(bucket, &key).await;
@@ -600,6 +601,7 @@ impl Command<'_> {
             condition: file.condition.clone(),
             lock: None,
             parent: file.parent,
+            inline: None,
         };
         drop(state);
         let committed = self.cx.om().commit_key(self.cx.call(), commit).await;

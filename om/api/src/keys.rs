@@ -6,8 +6,8 @@ use om_types::{
     QuotaExceeded, WriteCondition,
 };
 use types::{
-    BlockLocation, BucketPath, Bypass, Checksum, ETag, ObjectId, ObjectKey, ObjectLock, PartNumber,
-    PipelineId, Precondition, Replication, Retention, Timestamp, VersionId,
+    BlockLocation, BucketPath, Bypass, Checksum, ETag, InlineData, ObjectId, ObjectKey, ObjectLock,
+    PartNumber, PipelineId, Precondition, Replication, Retention, Timestamp, VersionId,
 };
 
 use crate::{
@@ -44,6 +44,10 @@ pub struct OpenKey {
     /// settings in this request.
     #[n(8)]
     pub appends_to: Option<ObjectId>,
+    /// The gateway can send the bytes with the commit, if the OM asks for that.
+    #[n(9)]
+    #[cbor(default)]
+    pub may_inline: bool,
 }
 
 /// Handle for an in-progress write, opaque to gateways. Valid until the write is committed, is
@@ -79,6 +83,11 @@ pub struct OpenedKey {
     /// not logged.
     #[n(4)]
     pub needed_acl: bool,
+    /// The gateway must send the bytes in [`CommitKey::inline`]. The session has no blocks, and
+    /// need not be abandoned.
+    #[n(5)]
+    #[cbor(default)]
+    pub is_inline: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, thiserror::Error)]
@@ -189,6 +198,9 @@ pub struct CommitKey {
     /// directory, and creates it if it is missing.
     #[n(10)]
     pub parent: Option<ObjectId>,
+    /// Bytes of the object if [`OpenedKey::is_inline`] was set. `None` if they are in `blocks`.
+    #[n(11)]
+    pub inline: Option<InlineData>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]

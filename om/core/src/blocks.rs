@@ -15,6 +15,7 @@
 use tables::{StorageFault, WriteTables};
 use types::{BlockId, LogIndex, Timestamp};
 
+use crate::inline;
 use crate::rows::{self, Piece, ReclaimKey, ReclaimRow, block_key};
 use crate::tables::{BLOCK_REFS, DELETED};
 
@@ -108,14 +109,18 @@ impl FreedBlocks {
         self.blocks.is_empty()
     }
 
-    /// Queues the blocks for reclamation. Each log entry calls this at most once.
+    /// Deletes the inline blocks, and queues the others for reclamation. Each log entry calls this
+    /// at most once.
     pub(crate) fn write(
         self,
         tables: &mut dyn WriteTables,
         log: LogIndex,
         freed: Timestamp,
     ) -> Result<(), StorageFault> {
-        for (ordinal, blocks) in (0..).zip(self.blocks.chunks(BLOCKS_PER_ROW)) {
+        let (inline, on_datanodes): (Vec<_>, Vec<_>) =
+            self.blocks.into_iter().partition(|block| block.is_inline());
+        inline.into_iter().try_for_each(|block| inline::delete(tables, block))?;
+        for (ordinal, blocks) in (0..).zip(on_datanodes.chunks(BLOCKS_PER_ROW)) {
             let key = ReclaimKey { freed, log, ordinal }.encode();
             // The row key includes this entry's log index, so the row cannot exist yet. Overwriting
             // a row would leak its blocks.

@@ -111,6 +111,7 @@ fn reference_counts_match(
         refer(&row.pieces);
         Ok(())
     })?;
+    inline_data_is_referenced(tables, &references, found)?;
     let mut handed_out = BTreeSet::new();
     each_row(tables, tables::OPEN_KEYS, |_, row: SessionRow| {
         for block in row.blocks {
@@ -151,6 +152,31 @@ fn reference_counts_match(
         }
         Ok(())
     })
+}
+
+/// Checks that the table of inline data has exactly the referenced blocks, and that their count is
+/// correct.
+fn inline_data_is_referenced(
+    tables: &dyn ReadTables,
+    references: &BTreeMap<BlockId, u64>,
+    found: &mut Vec<String>,
+) -> Result<(), StorageFault> {
+    let mut stored = BTreeSet::new();
+    each(tables, tables::INLINE_DATA, |key, _| {
+        stored.insert(BlockId::inline(LogIndex(be64(tables::INLINE_DATA, key, 0)?)));
+        Ok(())
+    })?;
+    let referenced = references.keys().copied().filter(|block| block.is_inline()).collect();
+    found.extend(
+        stored
+            .symmetric_difference(&referenced)
+            .map(|block| format!("{block} is inline, but lacks either its bytes or a reference")),
+    );
+    let (counted, rows) = (crate::inline::count(tables)?, stored.len());
+    if counted != rows as u64 {
+        found.push(format!("the inline data has {rows} rows, but its count is {counted}"));
+    }
+    Ok(())
 }
 
 /// Checks version ordering. If a key has no current object, its newest version must be a delete

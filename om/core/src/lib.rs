@@ -8,7 +8,7 @@
 //! - Block reference counts are accurate. A block is never both live and in the table of deleted
 //!   blocks.
 //! - The log entry that removes the last reference to a block also adds the block to the table of
-//!   deleted blocks.
+//!   deleted blocks. If the block is [`inline`], the entry deletes it instead.
 //! - The contents of a bucket are keyed by its id, which is never reused.
 
 pub mod access_logs;
@@ -21,6 +21,7 @@ pub mod changes;
 pub mod clock;
 mod commands;
 pub mod iam;
+pub mod inline;
 pub mod invariants;
 pub mod kms;
 pub mod lifecycle;
@@ -43,19 +44,19 @@ mod versions;
 pub use apply_result::{ApplyError, ApplyResult, Outcome, Rejection, outcome};
 pub use authorized_snapshot::AuthorizedSnapshot;
 pub use commands::{
-    AbortUpload, AbortUploadRejected, AppendKey, AppendKeyRejected, CloseSession, CommitKey,
-    CommitKeyRejected, CommitPart, CommitPartRejected, CompleteUpload, CompleteUploadRejected,
-    CopyKey, CopyKeyRejected, CopyPart, CopyPartRejected, CopySource, CreateAccount,
-    CreateAccountRejected, CreateBucket, CreateBucketRejected, CreateSecret, CreateSecretRejected,
-    CreateUpload, CreateUploadRejected, DeleteAccount, DeleteAccountRejected, DeleteBucket,
-    DeleteBucketRejected, DeleteKey, DeleteKeyRejected, DeleteKeys, DeleteKeysRejected, EnsureUser,
-    EnsureUserRejected, ExpireSessions, ExtendSession, ForgetCompleted, KeyCommitted, KeyCopied,
-    OpenSession, PartCommitted, PurgeBucket, PurgeDirectories, RecordTime, RemoveReclaimed,
-    RenameKey, RenameKeyRejected, RenameOnce, RenamedOnce, ReserveIds, RevokeSecret,
-    RevokeSecretRejected, SealedAccessKey, SetBucketConfig, SetBucketConfigRejected, SetBucketLock,
-    SetBucketLockRejected, SetSealCheck, SetVersioning, SetVersioningRejected, UpdateAccount,
-    UpdateAccountRejected, UpdateVersion, UpdateVersionRejected, UserAccount, VersionChange,
-    VersioningStatus,
+    AbortUpload, AbortUploadRejected, AppendKey, AppendKeyRejected, CloseSession, CommitInline,
+    CommitKey, CommitKeyRejected, CommitPart, CommitPartRejected, CompleteUpload,
+    CompleteUploadRejected, CopyKey, CopyKeyRejected, CopyPart, CopyPartRejected, CopySource,
+    CreateAccount, CreateAccountRejected, CreateBucket, CreateBucketRejected, CreateSecret,
+    CreateSecretRejected, CreateUpload, CreateUploadRejected, DeleteAccount, DeleteAccountRejected,
+    DeleteBucket, DeleteBucketRejected, DeleteKey, DeleteKeyRejected, DeleteKeys,
+    DeleteKeysRejected, EnsureUser, EnsureUserRejected, ExpireSessions, ExtendSession,
+    ForgetCompleted, KeyCommitted, KeyCopied, OpenSession, PartCommitted, PurgeBucket,
+    PurgeDirectories, RecordTime, RemoveReclaimed, RenameKey, RenameKeyRejected, RenameOnce,
+    RenamedOnce, ReserveIds, RevokeSecret, RevokeSecretRejected, SealedAccessKey, SetBucketConfig,
+    SetBucketConfigRejected, SetBucketLock, SetBucketLockRejected, SetSealCheck, SetVersioning,
+    SetVersioningRejected, UpdateAccount, UpdateAccountRejected, UpdateVersion,
+    UpdateVersionRejected, UserAccount, VersionChange, VersioningStatus,
 };
 pub use commands::{CancelToken, MAX_DELEGATION_TOKENS, RenewToken};
 pub use commands::{

@@ -102,6 +102,8 @@ tables! {
     /// `bucket id be64 · directory id be64` → nothing. Deleted directories whose contents have not
     /// been freed yet. Their bucket may have been deleted, too.
     DELETED_DIRECTORIES = 38 "deleted directories";
+    /// `log index be64` → the bytes of a small object ([`inline`](crate::inline)).
+    INLINE_DATA = 39 "inline data";
     /// `name` → [`KmsKeyRow`](crate::rows::KmsKeyRow): keys of the built-in KMS.
     KMS_KEYS = 40 "kms keys";
     /// `account \0 name in lower case` → [`IamUserRow`](crate::rows::IamUserRow).

@@ -1,10 +1,12 @@
-//! The OM's view of blocks: a pool of leased blocks, a cache of their locations, and the tokens
-//! that give access to them.
+//! The OM's view of blocks: a pool of leased blocks, a cache of their locations, the tokens that
+//! give access to them, and the policy for objects that need no block.
 
+mod inline;
 mod locations;
 mod pool;
 mod tokens;
 
+pub(crate) use inline::InlinePolicy;
 pub(crate) use locations::Locations;
 pub(crate) use pool::{BlockPool, LeasedBlock, NoBlocks};
 pub(crate) use tokens::Tokens;

@@ -57,7 +57,7 @@ use crate::background::{
     CredentialCleanup, DirectoryPurge, EventDelivery, EventLimits, KeyDeletion, Lifecycle,
     OpenKeyCleanup, UploadCleanup, UsageCount,
 };
-use crate::blocks::{BlockPool, Locations, ScmHandle, Tokens};
+use crate::blocks::{BlockPool, InlinePolicy, Locations, ScmHandle, Tokens};
 use crate::bucket_access_cache::BucketAccessCache;
 use crate::clock::{CertainTime, OmClock, TimeRecorder};
 use crate::exports::Exports;
@@ -105,6 +105,7 @@ pub struct OmService {
     entropy: Arc<dyn Entropy>,
     ids: ObjectIds,
     pool: BlockPool,
+    inline: InlinePolicy,
     locations: Locations,
     tokens: Tokens,
     seal: SecretSeal,
@@ -219,6 +220,7 @@ impl OmService {
 
         Ok(Arc::new(Self {
             ids: ObjectIds::new(group, shutdown),
+            inline: InlinePolicy::new(&config),
             config,
             log,
             clock,

@@ -2,15 +2,15 @@
 //! cannot reach datanodes directly.
 
 use om_api as api;
-use om_core::namespace::{self, PlacedPiece, Span, pieces_under};
+use om_core::namespace::{self, Span, pieces_under};
 use om_core::rows::{BucketRow, KeyRow, Storage};
 use rpc::{CallContext, CallError};
 use tables::{ReadTables, StorageFault};
-use types::Millis;
+use types::{Millis, ObjectId};
 
 use super::OmService;
 use super::calls::{Kind, proposal_id};
-use super::reads::MAX_PIECES;
+use super::reads::{LoadedPiece, MAX_PIECES};
 use super::writes::NoSession;
 use crate::background::Lifecycle;
 use crate::convert::{IntoApi, IntoCore};
@@ -38,16 +38,31 @@ fn found(
     Ok(row.map(|row| (bucket, row)))
 }
 
-/// Returns the stored pieces of an object starting at offset `from`, and the object's stored
-/// length.
-fn pieces_from(row: &KeyRow, from: u64) -> (Vec<PlacedPiece>, u64) {
-    let length = row.body.pieces.iter().map(|piece| piece.length).sum();
-    let pieces = pieces_under(&row.body.pieces, Span { start: from.min(length), end: length })
-        .take(MAX_PIECES);
-    (pieces.collect(), length)
+/// Stored bytes of a version that must be moved.
+struct Source {
+    bucket: BucketRow,
+    object: ObjectId,
+    pieces: Vec<LoadedPiece>,
+    /// Stored length of the whole version.
+    length: u64,
 }
 
 impl OmService {
+    /// Returns the pieces of the version from the offset `from` on, or `None` if the move is no
+    /// longer needed.
+    fn source(
+        &self,
+        tables: &dyn ReadTables,
+        what: &Move,
+        from: u64,
+    ) -> Result<Option<Source>, StorageFault> {
+        let Some((bucket, row)) = found(tables, what)? else { return Ok(None) };
+        let length = row.body.pieces.iter().map(|piece| piece.length).sum();
+        let pieces = pieces_under(&row.body.pieces, Span { start: from.min(length), end: length });
+        let pieces = self.load_inline(tables, pieces.take(MAX_PIECES).collect())?;
+        Ok(Some(Source { bucket, object: row.head.object, pieces, length }))
+    }
+
     pub(super) async fn take_move(
         &self,
         cx: CallContext,
@@ -56,9 +71,9 @@ impl OmService {
         let pause = Millis::from(Lifecycle::pause(&self.config));
         let ask_again = pause.min(ASK_AGAIN);
         while let Some(what) = self.moves.take() {
-            let found = self.log.read(cx.deadline, |tables| Ok(found(tables, &what)?)).await?;
-            let Some((bucket, row)) = found else { continue };
-            let (pieces, length) = pieces_from(&row, 0);
+            let source =
+                self.log.read(cx.deadline, |tables| Ok(self.source(tables, &what, 0)?)).await?;
+            let Some(Source { bucket, object, pieces, length }) = source else { continue };
             if pieces.is_empty() {
                 continue;
             }
@@ -75,7 +90,7 @@ impl OmService {
                 .open_session(&bucket, Some(length), None, Some(storage), CALLER, cx.deadline)
                 .await;
             let to = opened.map_err(NoSession::into_call)?;
-            self.moves.begin(to.session.object, what, row.head.object, self.clock.steady());
+            self.moves.begin(to.session.object, what, object, self.clock.steady());
             let work = api::MoveWork { to, from: api::MovePieces { pieces }, length };
             return Ok(api::MoveOffer { work: Some(work), ask_again });
         }
@@ -92,11 +107,11 @@ impl OmService {
         let MoveInProgress { what, object, .. } =
             under_way.ok_or(CallError::Rejected(api::MoveRejected::Gone))?;
         self.moves.go_on(session, self.clock.steady());
-        let found = self.log.read(cx.deadline, |tables| Ok(found(tables, &what)?)).await?;
-        let Some((_, row)) = found.filter(|(_, row)| row.head.object == object) else {
+        let read = |tables: &dyn ReadTables| Ok(self.source(tables, &what, request.from)?);
+        let source = self.log.read(cx.deadline, read).await?;
+        let Some(Source { pieces, .. }) = source.filter(|source| source.object == object) else {
             return Err(CallError::Rejected(api::MoveRejected::Gone));
         };
-        let (pieces, _) = pieces_from(&row, request.from);
         Ok(api::MovePieces { pieces: self.locate(pieces, CALLER, true, &cx).await? })
     }
 

@@ -5,13 +5,15 @@ use std::time::{Duration, Instant};
 
 use om_access::{Action, Target};
 use om_api as api;
+use om_core::inline::{self, OnDamage};
 use om_core::namespace::{self, Missing, PlacedPiece, Span, pieces_under};
 use om_core::rows::{KeyBody, KeyHead, KeyRow, PartEntry, Versioning};
 use om_core::sealed::Sealed;
 use om_core::sizes;
 use rpc::{CallContext, CallError};
 use scm_api::token::Access;
-use types::{BlockLocation, PartNumber, PipelineId};
+use tables::{ReadTables, StorageFault};
+use types::{BlockId, BlockLocation, InlineData, PartNumber, PipelineId};
 
 use super::OmService;
 use super::bucket_access::BucketAccess;
@@ -27,7 +29,7 @@ pub(super) const MAX_PIECES: usize = 128;
 /// Result of looking up an object for a read.
 struct LookupResult {
     info: api::ObjectInfo,
-    pieces: Vec<PlacedPiece>,
+    pieces: Vec<LoadedPiece>,
     more: bool,
     parts: Vec<api::PartInfo>,
     opening: Option<Opening>,
@@ -35,6 +37,9 @@ struct LookupResult {
     hides_tags: bool,
     caller: String,
 }
+
+/// A piece to read, with the bytes of its block if the block is inline.
+pub(super) struct LoadedPiece(PlacedPiece, Option<InlineData>);
 
 /// Counts reads that no replica could serve. Resets after an hour without failures.
 #[derive(Debug, Default)]
@@ -149,6 +154,7 @@ impl OmService {
                 let encryption = row.body.encryption.as_ref();
                 let opening =
                     Opening::for_read(&entry.identity, encryption, sealed.as_ref(), span, &pieces)?;
+                let pieces = self.load_inline(tables, pieces)?;
                 let parts = part_list(&row.body, request.wanted);
                 let ends = self
                     .lifecycles
@@ -198,40 +204,64 @@ impl OmService {
         Ok(api::ObjectRead { info, pieces, more, parts, open_with, needed_acl, hides_tags })
     }
 
+    /// Reads the inline blocks of the pieces. `tables` must be the view that the pieces came from,
+    /// because a later one may no longer have the blocks.
+    pub(super) fn load_inline(
+        &self,
+        tables: &dyn ReadTables,
+        pieces: Vec<PlacedPiece>,
+    ) -> Result<Vec<LoadedPiece>, StorageFault> {
+        let load = |placed: PlacedPiece| {
+            let block = placed.piece.block;
+            if !block.is_inline() {
+                return Ok(LoadedPiece(placed, None));
+            }
+            let is_alone = self.log.group().is_only_voter();
+            let on_damage = if is_alone { OnDamage::Continue } else { OnDamage::Stop };
+            Ok(LoadedPiece(placed, Some(inline::read(tables, block, placed.readable, on_damage)?)))
+        };
+        pieces.into_iter().map(load).collect()
+    }
+
     /// Returns the current locations of the pieces, with tokens for reading them.
     pub(super) async fn locate<R>(
         &self,
-        pieces: Vec<PlacedPiece>,
+        pieces: Vec<LoadedPiece>,
         caller: &str,
         refresh: bool,
         cx: &CallContext,
     ) -> Result<Vec<api::BlockPiece>, CallError<R>> {
-        if pieces.is_empty() {
-            return Ok(Vec::new());
-        }
+        let blocks = pieces.iter().map(|LoadedPiece(placed, _)| placed.piece.block);
         let containers: BTreeSet<_> =
-            pieces.iter().map(|placed| placed.piece.block.container).collect();
-        let located = self
-            .locations
-            .locate(&containers, refresh, cx.deadline)
-            .await
-            .map_err(CallError::unavailable)?;
-        let sealer = self.tokens.sealer(cx.deadline).await.map_err(CallError::unavailable)?;
+            blocks.filter(|block| !block.is_inline()).map(|block| block.container).collect();
+        // An inline object must be readable without the SCM.
+        let mut access = None;
+        if !containers.is_empty() {
+            let located = self.locations.locate(&containers, refresh, cx.deadline).await;
+            let located = located.map_err(CallError::unavailable)?;
+            let sealer = self.tokens.sealer(cx.deadline).await.map_err(CallError::unavailable)?;
+            access = Some((located, sealer));
+        }
         let lifetime = self.config.read_token_lifetime.into();
-        let locate = |PlacedPiece { object_offset, piece, readable }| {
-            let known = located.get(&piece.block.container);
-            api::BlockPiece {
-                object_offset,
-                block_offset: piece.offset,
-                length: piece.length,
-                location: BlockLocation {
-                    block: piece.block,
-                    pipeline: known.and_then(|known| known.pipeline).unwrap_or(PipelineId(0)),
-                    replicas: known.map(|known| known.replicas.to_vec()).unwrap_or_default(),
-                    length: readable,
-                    token: sealer.seal(piece.block, Access::Read, readable, lifetime, caller),
-                },
+        let on_datanodes = |block: BlockId, length| {
+            let (located, sealer) = access.as_ref().expect("the block's container was located");
+            let known = located.get(&block.container);
+            BlockLocation {
+                block,
+                pipeline: known.and_then(|known| known.pipeline).unwrap_or(PipelineId(0)),
+                replicas: known.map(|known| known.replicas.to_vec()).unwrap_or_default(),
+                length,
+                token: sealer.seal(block, Access::Read, length, lifetime, caller),
+                inline: None,
             }
+        };
+        let locate = |LoadedPiece(PlacedPiece { object_offset, piece, readable }, inline)| {
+            let location = match inline {
+                Some(data) => BlockLocation::inline(piece.block, readable, data),
+                None => on_datanodes(piece.block, readable),
+            };
+            let (block_offset, length) = (piece.offset, piece.length);
+            api::BlockPiece { object_offset, block_offset, length, location }
         };
         Ok(pieces.into_iter().map(locate).collect())
     }

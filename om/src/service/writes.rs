@@ -6,13 +6,14 @@ use om_access::{Action, Identity, Target};
 use om_api as api;
 use om_api::BucketRejected::NoSuchBucket;
 use om_core::rows::{BucketRow, Encryption, Scheme, Session, SessionEncryption, Storage};
-use om_core::{ConditionFailed, ExtendSession, OpenSession, namespace, paths, quota};
-use rpc::{CallContext, CallError, Never};
+use om_core::{CommitInline, ConditionFailed, ExtendSession, OpenSession, namespace, paths, quota};
+use rpc::{CallContext, CallError, Never, NotApplied};
 use scm_api::token::Access;
 use tables::ReadTables;
 use types::sealed::stored_length;
 use types::{
-    BlockId, BlockLocation, BucketId, ObjectId, ObjectKey, PipelineId, Replication, Timestamp,
+    BlockId, BlockLocation, BucketId, InlineData, ObjectId, ObjectKey, PipelineId, Replication,
+    Timestamp,
 };
 
 use super::OmService;
@@ -46,8 +47,13 @@ const MAX_BLOCKS: u32 = 8;
 
 /// Storage class and encryption of the bytes to be written.
 enum WriteStorage {
-    New { storage: Option<Storage>, encryption: Option<ResolvedEncryption> },
+    New {
+        storage: Option<Storage>,
+        encryption: Option<ResolvedEncryption>,
+    },
     LikeExisting(Base),
+    /// The OM stores the bytes itself, unencrypted and in the class STANDARD.
+    Inline,
 }
 
 /// Append target, whose storage class and encryption the appended bytes inherit.
@@ -184,20 +190,16 @@ impl OmService {
                         &request.key,
                         object,
                     )?),
-                    None => WriteStorage::New {
-                        storage: self.storage(request.storage_class.as_deref())?,
-                        encryption: self.wanted_encryption(
-                            tables,
-                            &identity,
-                            &bucket,
-                            request.encryption.as_ref(),
-                        )?,
-                    },
+                    None => self.storage_of_new(tables, &identity, &bucket, &request)?,
                 };
                 Ok((identity.caller().to_owned(), bucket, how, needed_acl))
             })
             .await?;
         let (storage, sealing) = match how {
+            WriteStorage::Inline => {
+                let opened = self.open_inline(bucket.id, cx.deadline).await?;
+                return Ok(api::OpenedKey { needed_acl, ..opened });
+            }
             WriteStorage::New { storage, encryption } => {
                 (storage, self.object_sealing(encryption, &cx).await?)
             }
@@ -210,6 +212,48 @@ impl OmService {
             self.open_session(&bucket, request.size, sealing, storage, &caller, cx.deadline).await;
         let opened = opened.map_err(NoSession::into_call)?;
         Ok(api::OpenedKey { needed_acl, ..opened })
+    }
+
+    /// Decides how a new object is stored.
+    fn storage_of_new(
+        &self,
+        tables: &dyn ReadTables,
+        identity: &Identity,
+        bucket: &BucketRow,
+        request: &api::OpenKey,
+    ) -> Result<WriteStorage, ReadError<api::OpenKeyRejected>> {
+        let storage = self.storage(request.storage_class.as_deref())?;
+        let encryption =
+            self.wanted_encryption(tables, identity, bucket, request.encryption.as_ref())?;
+        // A storage class and a data key are recorded in a session row, which an inline object
+        // does not have.
+        if let Some(size) = request.size
+            && request.may_inline
+            && storage.is_none()
+            && encryption.is_none()
+            && !self.pool.is_storage_full()
+            && self.inline.admits(self.log.machine(), tables, size)?
+        {
+            return Ok(WriteStorage::Inline);
+        }
+        Ok(WriteStorage::New { storage, encryption })
+    }
+
+    /// Assigns an id to the write of an inline object. The log gets no entry until the commit.
+    async fn open_inline<R>(
+        &self,
+        bucket: BucketId,
+        deadline: Instant,
+    ) -> Result<api::OpenedKey, CallError<R>> {
+        let object = self.ids.next(deadline).await?;
+        Ok(api::OpenedKey {
+            session: Session { object, bucket, opened: self.clock.stamp() }.into_api(),
+            blocks: Vec::new(),
+            block_size: self.config.block_size,
+            encryption: None,
+            needed_acl: false,
+            is_inline: true,
+        })
     }
 
     /// Assigns an id and the first blocks to a write, and records them in the log.
@@ -254,6 +298,7 @@ impl OmService {
             block_size: self.config.block_size,
             encryption: seal_with,
             needed_acl: false,
+            is_inline: false,
         })
     }
 
@@ -288,6 +333,7 @@ impl OmService {
             pipeline,
             replicas: replicas.to_vec(),
             length,
+            inline: None,
         };
         Ok((blocks, leased.into_iter().map(locate).collect()))
     }
@@ -342,6 +388,11 @@ impl OmService {
     ) -> Result<api::KeyCommitted, CallError<api::CommitRejected>> {
         type Rejected = api::CommitRejected;
         let session = request.session.into_core();
+        let length = request.inline.as_ref().map_or(0, |data| data.0.len() as u64);
+        if length > InlineData::MAX_LENGTH {
+            let why = format!("an inline object cannot have {length} bytes");
+            return Err(CallError::NotApplied(NotApplied::Refused(why)));
+        }
         // Check that this is still the bucket that was written to, and determine who will own the
         // object.
         let found = self
@@ -389,8 +440,13 @@ impl OmService {
             replace_limit,
             parent: request.parent,
         };
-        let committed =
-            self.log.propose(proposal_id(&cx, Kind::Commit), command, cx.deadline).await;
+        let id = proposal_id(&cx, Kind::Commit);
+        let committed = match request.inline {
+            None => self.log.propose(id, command, cx.deadline).await,
+            Some(data) => {
+                self.log.propose(id, CommitInline { commit: command, data }, cx.deadline).await
+            }
+        };
         let committed = committed
             .map(IntoApi::into_api)
             .map_err(|error| error.map_rejection(IntoApi::into_api))?;

@@ -181,6 +181,7 @@ impl Node {
             encryption: None,
             storage_class: None,
             appends_to: None,
+            may_inline: false,
         };
         self.om.open_key(cx(), request).await.expect("can be written")
     }
@@ -323,6 +324,7 @@ pub(crate) fn commit(
         condition: WriteCondition::Always,
         lock: None,
         parent: None,
+        inline: None,
     }
 }
 

@@ -73,6 +73,8 @@ const FROM_ENVIRONMENT: &[&str] = &[
     "om.token_max_lifetime",
     "om.bucket_layout",
     "om.change_feed",
+    "om.max_inline_size",
+    "om.max_inline_objects",
     "scm.container_size",
     "scm.heartbeat",
     "scm.stale_after",

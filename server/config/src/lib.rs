@@ -291,6 +291,11 @@ pub struct OmSection {
     /// Memory for the change feed, which buffers recent namespace changes for external consumers. 0
     /// disables the feed.
     pub change_feed: Size,
+    /// Maximum size of an object that the OM stores inline, next to its name. 0 stores all objects
+    /// on datanodes.
+    pub max_inline_size: Size,
+    /// Number of inline objects from which new objects go to the datanodes.
+    pub max_inline_objects: u64,
 }
 
 /// Bucket layout: flat keys as in S3, or a directory tree.
@@ -317,6 +322,8 @@ impl Default for OmSection {
             token_max_lifetime: Span(std::time::Duration::from_secs(7 * 24 * 3600)),
             bucket_layout: BucketLayout::ObjectStore,
             change_feed: Size(16 << 20),
+            max_inline_size: Size(4 << 10),
+            max_inline_objects: 1_000_000,
         }
     }
 }

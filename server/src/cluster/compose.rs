@@ -196,6 +196,8 @@ pub(crate) fn om_config(
             BucketLayout::FileSystem => om_api::BucketLayout::FileSystem,
         },
         change_feed: usize::try_from(config.om.change_feed.0).unwrap_or(usize::MAX),
+        max_inline_size: config.om.max_inline_size.0,
+        max_inline_objects: config.om.max_inline_objects,
         ..om::Config::new(om::MasterKey::new(seal), replication)
     })
 }

@@ -57,7 +57,7 @@ impl Group {
             leadership.is_me && leadership.term == confirmed && confirmed > 0
         };
         leads
-            && self.0.adapter.is_only_voter(self.0.me)
+            && self.is_only_voter()
             && !self.0.stopped.load(Ordering::Relaxed)
             && self.0.failure.borrow().is_none()
     }

@@ -25,12 +25,20 @@ pub(super) type LastChanges = [u64; 256];
 
 impl ReadTables for Layers<'_> {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>, StorageFault> {
+        self.faults.note(self.get_without_stopping(table, key))
+    }
+
+    fn get_without_stopping(
+        &self,
+        table: Table,
+        key: &[u8],
+    ) -> Result<Option<Vec<u8>>, StorageFault> {
         let key = row_key(table.id, key);
         if let Some(change) = self.overlays.iter().find_map(|overlay| overlay.get(&key)) {
             return Ok(change.map(<[u8]>::to_vec));
         }
         self.stats.note_seek();
-        self.faults.note(self.pinned.get(&key))
+        self.pinned.get(&key)
     }
 
     fn scan(&self, table: Table, from: &[u8], visit: &mut Visitor<'_>) -> Result<(), StorageFault> {

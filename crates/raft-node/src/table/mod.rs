@@ -116,6 +116,12 @@ impl<C: Core> TableMachine<C> {
         reader(&view.layers(&self.shared), view.progress.index())
     }
 
+    /// Returns the space that is available on the disk of the tables.
+    pub fn free_disk_bytes(&self) -> std::io::Result<u64> {
+        let status = rustix::fs::statvfs(&self.shared.path)?;
+        Ok(status.f_bavail.saturating_mul(status.f_frsize))
+    }
+
     /// Number of disk reads since startup.
     pub fn scan_stats(&self) -> ScanStats {
         self.shared.stats.read()

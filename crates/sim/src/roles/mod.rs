@@ -24,7 +24,7 @@ pub(crate) fn context() -> CallContext {
     CallContext::local(RequestId::from_u128(id), TIMEOUT)
 }
 
-/// Returns the blocks of all objects and parts in the OM's tables, with their number of references.
+/// Returns the blocks that objects and parts have on datanodes, with their number of references.
 pub(crate) fn live_blocks(tables: &dyn ReadTables) -> Result<BTreeMap<BlockId, u64>, StorageFault> {
     let mut live = BTreeMap::new();
     for table in [KEYS, PARTS, VERSIONS] {
@@ -37,7 +37,8 @@ pub(crate) fn live_blocks(tables: &dyn ReadTables) -> Result<BTreeMap<BlockId, u
                     VersionRow::Marker(_) => return Ok(Visit::Next),
                 },
             };
-            pieces.iter().for_each(|piece| *live.entry(piece.block).or_default() += 1);
+            let blocks = pieces.iter().map(|piece| piece.block).filter(|block| !block.is_inline());
+            blocks.for_each(|block| *live.entry(block).or_default() += 1);
             Ok(Visit::Next)
         })?;
     }

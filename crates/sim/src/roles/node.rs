@@ -45,6 +45,8 @@ pub(crate) struct Deployment {
     pub(crate) compaction: CompactionPolicy,
     /// See [`om::Config::small_write`].
     pub(crate) small_write: u64,
+    /// See [`om::Config::max_inline_objects`].
+    pub(crate) max_inline_objects: u64,
     /// Blocks that gateways have tried to commit, with their lengths.
     pub(crate) written: Mutex<BTreeMap<BlockId, u64>>,
 }
@@ -244,6 +246,7 @@ impl Start {
         let config = om::Config {
             block_size: BLOCK_SIZE as u64,
             small_write: self.node.deployment.small_write,
+            max_inline_objects: self.node.deployment.max_inline_objects,
             min_part: 1,
             session_lifetime: seconds(15),
             write_token_lifetime: seconds(15),

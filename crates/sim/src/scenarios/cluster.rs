@@ -46,6 +46,8 @@ fn build(dir: &Path, oms: u64, datanodes: u64) -> (Cluster, Inspector, Client) {
         scms: endpoints("scm", 3),
         compaction: group::compaction(60),
         small_write: os::below(2) * (64 << 10),
+        // Small objects are stored on datanodes, inline, or in both places.
+        max_inline_objects: [0, 8, u64::MAX][os::below(3) as usize],
         written: Default::default(),
     });
     let mut builder = Builder { dir, deployment: Arc::clone(&deployment), machines: Vec::new() };

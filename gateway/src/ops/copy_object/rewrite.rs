@@ -37,6 +37,7 @@ impl CopyObject {
             encryption: self.encryption.wanted(cx)?,
             storage_class: self.storage_class,
             appends_to: None,
+            may_inline: false,
         };
         let may_write = async {
             let request = OpenKey { size: Some(NEVER_OPENED), ..request.clone() };
@@ -79,6 +80,7 @@ impl CopyObject {
             condition: self.condition,
             lock: self.lock,
             parent: None,
+            inline: None,
         };
         let committed = commit_key(cx, commit).await?;
         let encryption = ResponseEncryption::new(

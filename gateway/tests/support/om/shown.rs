@@ -66,5 +66,6 @@ pub(super) fn location(block: BlockId, length: u64, pipeline: PipelineId) -> Blo
         replicas: vec![replica],
         length,
         token: Bytes::from_static(b"token"),
+        inline: None,
     }
 }

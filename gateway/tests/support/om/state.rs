@@ -89,7 +89,14 @@ impl State {
         self.sessions.insert(object, Session { blocks: Vec::new(), sealed: sealed.clone() });
         let blocks = self.hand_out(object, u64::from(size != Some(0)));
         let session = WriteSession { object, bucket: BucketId(1), opened: AT, replication: None };
-        OpenedKey { session, blocks, block_size: BLOCK, encryption: sealed, needed_acl: false }
+        OpenedKey {
+            session,
+            blocks,
+            block_size: BLOCK,
+            encryption: sealed,
+            needed_acl: false,
+            is_inline: false,
+        }
     }
 
     /// Closes a session. Returns how its bytes were encrypted, or `None` if there is no such

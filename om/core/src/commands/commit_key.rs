@@ -104,7 +104,7 @@ impl CommitKey {
     }
 
     /// Makes the new object the current version. Changes nothing if the commit is rejected.
-    fn link(
+    pub(super) fn link(
         self,
         log: LogIndex,
         tables: &mut dyn WriteTables,

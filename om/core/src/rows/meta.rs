@@ -20,6 +20,8 @@ pub(crate) const USAGE_COUNTED: &[u8] = b"usage counted";
 /// Id of the first bucket that has not been counted yet. Exists only during the initial usage
 /// backfill.
 pub(crate) const NEXT_UNCOUNTED: &[u8] = b"next uncounted bucket";
+/// Number of rows in the table of inline data.
+pub(crate) const INLINE_COUNT: &[u8] = b"inline count";
 
 /// A wall-clock time trusted by a leader, paired with the leader's monotonic clock reading at that
 /// moment.

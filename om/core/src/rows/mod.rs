@@ -54,7 +54,8 @@ pub(crate) use iam::{iam_access_key, iam_access_key_prefix, in_account, named};
 pub(crate) use identity::{access_key_of_user, access_key_prefix, email_key};
 pub(crate) use key::{key_key, key_prefix};
 pub(crate) use meta::{
-    LOCK_CLOCK, LOGS_CHANGED, NEXT_UNCOUNTED, RECORDED_TIME, SEAL_CHECK, USAGE_COUNTED,
+    INLINE_COUNT, LOCK_CLOCK, LOGS_CHANGED, NEXT_UNCOUNTED, RECORDED_TIME, SEAL_CHECK,
+    USAGE_COUNTED,
 };
 pub(crate) use native_acl::{prefix_acl_key, volume_acl_key};
 pub(crate) use reclaim::block_key;
