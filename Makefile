@@ -6,7 +6,7 @@ SHELL := /bin/bash
 	cluster-stop bench s3-tests fuzz sim sim-mutants drill-kill drill-power-cut drill-failover \
 	drill-leader drill-outages drill-catchup venv release image image-minio test-image test-chart \
 	test-applications packages test-packages docs bench-hadoop drill-partition drill-faults drill-programs \
-	prove sim-program
+	prove sim-program dist
 
 PYTHON ?= python3
 # Data directories of `make run` and `make cluster`.
@@ -22,6 +22,8 @@ S3_TESTS_ARGS ?=
 SUITE_ARGS ?=
 # Additional arguments for pytest in `make test-hadoop`, for example HADOOP_ARGS='-k rename'.
 HADOOP_ARGS ?=
+# Build that `make image` and `make packages` contain: release, or the faster dist.
+PROFILE ?= release
 # Name of the container image, and the program that builds it: podman, buildah or docker.
 IMAGE ?= trioxide
 IMAGE_TOOL ?= podman
@@ -42,6 +44,7 @@ FUZZ_SECONDS ?= 60
 TARGET := $(abspath $(or $(CARGO_TARGET_DIR),target))
 DEV := $(TARGET)/debug/trioxide
 RELEASE := $(TARGET)/release/trioxide
+SHIPPED := $(TARGET)/$(PROFILE)/trioxide
 SIM := $(TARGET)/release/trioxide-sim
 VENV := .venv/bin/python
 
@@ -54,6 +57,7 @@ help:
 	@echo '  make cluster       start 3 om, 3 scm, 3 datanodes and 2 gateways on localhost, in ./$(CLUSTER)'
 	@echo '  make cluster-stop  stop the cluster and keep its data'
 	@echo '  make console       build the web console with Node, if its sources have changed'
+	@echo '  make dist          build a faster binary with profile-guided optimization; see docs/performance.md'
 	@echo '  make image         build the container image with podman, or with IMAGE_TOOL=docker'
 	@echo '  make packages      create the files of a release: tarball, Debian package and Python wheel'
 	@echo '  make docs          build the documentation site, in target/docs (needs Node.js)'
@@ -95,6 +99,10 @@ release:
 	@$(MAKE) --no-print-directory console
 	cargo build --release --locked -p server
 
+dist: console
+	cargo build --release --locked -p server -p bench --bin trioxide-bench
+	$(PYTHON) deploy/release/optimize.py --bench $(TARGET)/release/trioxide-bench --target $(TARGET)
+
 run: release
 	$(RELEASE) server --data $(DATA)
 
@@ -103,20 +111,20 @@ cluster: release
 
 # Images in podman's own format cannot have a health check, so this builds one in Docker's format.
 # --no-cache is needed because podman's cache ignores changed build arguments.
-image: release
-	$(PYTHON) deploy/image/context.py --bin $(RELEASE) --output $(TARGET)/image
+image: $(PROFILE)
+	$(PYTHON) deploy/image/context.py --bin $(SHIPPED) --output $(TARGET)/image
 	BUILDAH_FORMAT=docker $(IMAGE_TOOL) build --no-cache --file deploy/image/Containerfile --tag $(IMAGE) \
-		--build-arg VERSION="$$($(RELEASE) --version | cut -d ' ' -f 2)" \
+		--build-arg VERSION="$$($(SHIPPED) --version | cut -d ' ' -f 2)" \
 		--build-arg REVISION="$$(git rev-parse HEAD)" $(TARGET)/image
 
 # Packages for this machine, and for arm64 if its Rust target is installed.
 ARM64 := aarch64-unknown-linux-gnu
-packages: release
-	binaries=(--bin $(RELEASE)); \
+packages: $(PROFILE)
+	binaries=(--bin $(SHIPPED)); \
 	if [[ $$(uname -m) != aarch64 ]] && rustup target list --installed 2> /dev/null | grep --quiet $(ARM64); then \
 		CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=aarch64-linux-gnu-gcc \
-			cargo build --release --locked -p server --target $(ARM64); \
-		binaries+=(--bin $(TARGET)/$(ARM64)/release/trioxide); \
+			cargo build --profile $(PROFILE) --locked -p server --target $(ARM64); \
+		binaries+=(--bin $(TARGET)/$(ARM64)/$(PROFILE)/trioxide); \
 	fi; \
 	$(PYTHON) deploy/release/packages.py "$${binaries[@]}" --output $(TARGET)/packages
 

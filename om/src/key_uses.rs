@@ -10,8 +10,8 @@ use types::{Millis, Timestamp};
 /// Minimum interval between writes of a key's last-used time. AWS reports it with similar
 /// granularity.
 const EVERY: Millis = Millis(15 * 60 * 1000);
-/// Maximum number of keys tracked in memory. At the limit, new keys are ignored until the pending
-/// timestamps have been flushed.
+/// Maximum number of keys tracked in memory. At the limit, new keys are ignored until idle keys
+/// have been dropped.
 const MAX_KEYS: usize = 100_000;
 
 #[derive(Debug, Clone, Copy)]
@@ -57,7 +57,10 @@ impl KeyUses {
             }
         }
         if noted.len() >= MAX_KEYS {
-            noted.retain(|_, known| known.written.is_none());
+            // Keep the keys that are in use. If they were dropped, each would be persisted again
+            // after its next request.
+            let newest = noted.values().map(|known| known.last).max().unwrap_or_default();
+            noted.retain(|_, known| known.written.is_none() || newest.since(known.last) < EVERY);
         }
     }
 }
@@ -78,5 +81,15 @@ mod tests {
         assert_eq!(uses.due(10), []);
         uses.note(&key, Timestamp(1_000 + EVERY.0));
         assert_eq!(uses.due(10).len(), 1);
+    }
+
+    #[test]
+    fn only_idle_keys_are_dropped_at_the_limit() {
+        let uses = KeyUses::default();
+        let active = AccessKeyId("active".into());
+        uses.note(&active, Timestamp(EVERY.0));
+        (1..MAX_KEYS).for_each(|number| uses.note(&AccessKeyId(number.to_string()), Timestamp(0)));
+        uses.written(&uses.due(MAX_KEYS));
+        assert_eq!(uses.noted.lock().keys().collect::<Vec<_>>(), [&active]);
     }
 }

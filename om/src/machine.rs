@@ -40,6 +40,10 @@ impl Core for OmCore {
         self.feed.applied(before, last);
     }
 
+    fn data_table(&self) -> Option<Table> {
+        Some(om_core::tables::INLINE_DATA)
+    }
+
     fn checked_tables(&self) -> &[Table] {
         om_core::invariants::CHECKED
     }

@@ -117,8 +117,8 @@ def run(cluster, record, placed, rounds, away, resume_limit, writes):
     )
 
     def wait_for_writes(count=20):
-        began, what = time.monotonic(), f"{count} more writes"
-        wait_until(lambda: load.writes_since(began) >= count or load.violations, 120, what)
+        began, what = time.monotonic(), f"{count} more uploads"
+        wait_until(lambda: load.uploads_since(began) >= count or load.violations, 120, what)
         load.raise_violations()
 
     with load, record.registers(cluster.s3_urls(), cluster.keys, "partition"):
@@ -136,7 +136,8 @@ def run(cluster, record, placed, rounds, away, resume_limit, writes):
                 machine.blackhole("add", cut)
                 time.sleep(away)
                 wait_for_writes(count)
-                record.add_outage(f"OM leader cut off from {fault}", load.longest_gap(at))
+                gap = load.longest_gap(at, only_uploads=True)
+                record.add_outage(f"OM leader cut off from {fault}", gap)
                 if fault != "one other member":
                     # A leader that keeps its role was not cut off.
                     cluster.wait_leader("om", other_than=leader)
@@ -161,8 +162,8 @@ def main():
     parser.add_argument(
         "--writes",
         type=int,
-        default=2000,
-        help="writes while the OM and SCM leaders are apart; the default uses up the leased blocks",
+        default=1600,
+        help="uploads while the OM and SCM leaders are apart; the default uses up the leased blocks",
     )
     options = parser.parse_args()
     create_network()

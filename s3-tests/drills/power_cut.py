@@ -17,7 +17,7 @@ from harness.clients import boto
 from harness.virtual_disk import VirtualDisk, is_available
 from harness.workload import KIB, Workload
 
-SIZES = [0, 100, 4 * KIB, 4 * KIB, 64 * KIB + 1, 300 * KIB]
+SIZES = [0, 100, 4 * KIB, 5000, 5000, 64 * KIB + 1, 300 * KIB]
 
 
 def cut(cluster, disk):

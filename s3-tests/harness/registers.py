@@ -32,8 +32,11 @@ REQUEST_TIMEOUT = 5
 
 
 def body(value):
-    """Returns the content of a register, which starts with its value."""
-    return value.to_bytes(8, "little") + body_of("register", value, value % 2000)
+    """Returns the content of a register, which starts with its value.
+
+    Some are stored inline, and others on datanodes.
+    """
+    return value.to_bytes(8, "little") + body_of("register", value, value * 997 % 8000)
 
 
 def edn(value):

@@ -22,8 +22,10 @@ from botocore.exceptions import BotoCoreError, ClientError
 from .clients import boto
 
 KIB, MIB = 1 << 10, 1 << 20
-# Object sizes: empty, small enough for the log, around one chunk, and several chunks.
-SIZES = [0, 100, 4 * KIB, 4 * KIB, 4 * KIB, 64 * KIB, 64 * KIB + 1, 300 * KIB, MIB, 3 * MIB + 7]
+# Larger objects are stored on datanodes. This is the default of `om.max_inline_size`.
+MAX_INLINE = 4 * KIB
+# Object sizes: empty, inline, small enough for a datanode's log, around one chunk, and larger.
+SIZES = [0, 100, MAX_INLINE, MAX_INLINE + 1, 5000, 64 * KIB, 64 * KIB + 1, 300 * KIB, MIB, 3 * MIB + 7]
 PART = 5 * MIB
 
 
@@ -109,7 +111,7 @@ class Worker(threading.Thread):
             self.client.put_object(Bucket=self.load.bucket, Key=key, Body=body)
         value.settled = new
         value.open.discard(new)
-        self.load.acknowledged(is_upload=True)
+        self.load.acknowledged(is_upload=len(body) > MAX_INLINE)
         if self.load.read_back:
             self.turn += 1
             self.check(key, self.client)
@@ -235,7 +237,8 @@ class Workload:
     def longest_gap(self, since, only_uploads=False):
         """Returns the longest time after `since` without any acknowledged write.
 
-        With `only_uploads`, deletes do not count, because they succeed without datanodes.
+        With `only_uploads`, deletes and inline objects do not count, because they succeed without
+        datanodes.
         """
         writes = self.upload_times if only_uploads else self.times
         times = [since] + sorted(at for at in writes if at >= since)

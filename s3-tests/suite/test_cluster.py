@@ -626,7 +626,7 @@ def test_a_cluster_starts_after_its_certificates_expired(tmp_path):
         cluster.start().wait_ready(timeout=120).wait_writable()
         s3 = boto(cluster.s3_urls()[0], cluster.keys, retries=8)
         s3.create_bucket(Bucket="after-the-break")
-        s3.put_object(Bucket="after-the-break", Key="k", Body=b"x")
+        s3.put_object(Bucket="after-the-break", Key="k", Body=b"x" * 5000)
     finally:
         for name in cluster.names():
             cluster.process(name).kill()

@@ -121,8 +121,8 @@ def test_an_empty_folder_replaces_a_used_disk_only_after_confirmation(new_server
     repair(server, "disk", "--disk", blocks, "--yes")
     server.start().wait_ready()
     s3 = boto(server.endpoint, keys_of(ALICE))
-    s3.put_object(Bucket="kept", Key="new", Body=b"new")
-    assert body_of(s3, "kept", "new") == b"new"
+    s3.put_object(Bucket="kept", Key="new", Body=b"new" * 2000)
+    assert body_of(s3, "kept", "new") == b"new" * 2000
     with pytest.raises(ClientError):
         body_of(s3, "kept", "k0")
     problems = server.admin_command("status").stdout

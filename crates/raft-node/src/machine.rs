@@ -105,6 +105,12 @@ pub trait Core: Send + Sync + 'static {
     /// the `last` of the previous call, a snapshot has replaced the tables in the meantime.
     fn applied(&self, _before: LogIndex, _last: LogIndex) {}
 
+    /// Table of user data, if there is one. The digest skips it, because its rows are large, and
+    /// because a damaged one must not stop the member.
+    fn data_table(&self) -> Option<Table> {
+        None
+    }
+
     /// Tables whose rows [`Self::check_row`] can check.
     fn checked_tables(&self) -> &[Table] {
         &[]

@@ -5,11 +5,13 @@ use gateway_core::payload::{BodySummary, EtagDigest, PayloadPlan};
 use gateway_core::{S3Error, S3ErrorCode, lock};
 use http::StatusCode;
 use om_api::{
-    CommitKey, CommitRejected, KeyCommitted, ObjectAttributes, ObjectChecksum, OpenKey,
-    OpenKeyRejected, OpenedKey, WriteCondition, WriteSession,
+    CommitKey, CommitRejected, InlineWrite, KeyCommitted, ObjectAttributes, ObjectChecksum,
+    OpenKey, OpenKeyRejected, OpenedKey, WriteCondition, WriteSession,
 };
 use rpc::CallError;
-use types::{BucketPath, ChecksumAlgorithm, ChecksumType, ETag, ObjectId, ObjectKey, ObjectLock};
+use types::{
+    BucketPath, ChecksumAlgorithm, ChecksumType, ETag, LogIndex, ObjectId, ObjectKey, ObjectLock,
+};
 
 use super::attributes::{parse_attributes, parse_write_condition, set_checksum, set_expiration};
 use super::encryption::{EncryptionRequest, ResponseEncryption, Sealing};
@@ -76,8 +78,8 @@ impl Operation for PutObject {
         let reservation = cx.reserve_for_upload(self.plan.length(), self.may_write(cx)).await?;
         let request = OpenKey { may_inline: true, ..self.opening(cx, None)? };
         let mut opened = open_key(cx, request, &self.encryption).await?;
-        if opened.is_inline {
-            return self.store_inline(cx, opened.session).await;
+        if let Some(until) = opened.inline_until {
+            return self.store_inline(cx, opened.session, until).await;
         }
         let sealed = opened.encryption.take();
         let mut sink = BlockSink::new(cx, opened, reservation);
@@ -128,11 +130,13 @@ impl PutObject {
         &mut self,
         cx: &mut OpContext,
         session: WriteSession,
+        until: LogIndex,
     ) -> Result<Stored, S3Error> {
         let decoder = cx.decoder(self.plan.clone(), EtagDigest::Needed, MAX_PUT)?;
         let (summary, data) = receive_inline(cx, decoder, self.plan.length().unwrap_or(0)).await?;
         let etag = etag(&summary, None)?;
-        let commit = CommitKey { inline: Some(data), ..self.commit(cx, session, etag, summary) };
+        let inline = Some(InlineWrite { data, until });
+        let commit = CommitKey { inline, ..self.commit(cx, session, etag, summary) };
         let committed = commit_key(cx, commit).await?;
         Ok(Stored { committed, encryption: ResponseEncryption::new(None, None) })
     }

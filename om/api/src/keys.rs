@@ -6,8 +6,8 @@ use om_types::{
     QuotaExceeded, WriteCondition,
 };
 use types::{
-    BlockLocation, BucketPath, Bypass, Checksum, ETag, InlineData, ObjectId, ObjectKey, ObjectLock,
-    PartNumber, PipelineId, Precondition, Replication, Retention, Timestamp, VersionId,
+    BlockLocation, BucketPath, Bypass, Checksum, ETag, InlineData, LogIndex, ObjectId, ObjectKey,
+    ObjectLock, PartNumber, PipelineId, Precondition, Replication, Retention, Timestamp, VersionId,
 };
 
 use crate::{
@@ -83,11 +83,10 @@ pub struct OpenedKey {
     /// not logged.
     #[n(4)]
     pub needed_acl: bool,
-    /// The gateway must send the bytes in [`CommitKey::inline`]. The session has no blocks, and
-    /// need not be abandoned.
+    /// Set if the gateway must send the bytes in [`CommitKey::inline`]. Such a session has no
+    /// blocks and need not be abandoned. It expires when the OM's log passes this index.
     #[n(5)]
-    #[cbor(default)]
-    pub is_inline: bool,
+    pub inline_until: Option<LogIndex>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, thiserror::Error)]
@@ -198,9 +197,19 @@ pub struct CommitKey {
     /// directory, and creates it if it is missing.
     #[n(10)]
     pub parent: Option<ObjectId>,
-    /// Bytes of the object if [`OpenedKey::is_inline`] was set. `None` if they are in `blocks`.
+    /// `None` if the bytes are in `blocks`.
     #[n(11)]
-    pub inline: Option<InlineData>,
+    pub inline: Option<InlineWrite>,
+}
+
+/// Bytes of an object that the OM stores inline.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct InlineWrite {
+    #[n(0)]
+    pub data: InlineData,
+    /// Value of [`OpenedKey::inline_until`].
+    #[n(1)]
+    pub until: LogIndex,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]

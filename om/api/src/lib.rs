@@ -64,9 +64,9 @@ pub use identity::{
 };
 pub use keys::{
     AbandonKey, AllocateBlocks, AllocateRejected, BlockPiece, BlockSelection, CommitKey,
-    CommitRejected, KeyCommitted, LifecycleEnd, LookupKey, LookupPurpose, LookupRejected,
-    ObjectInfo, ObjectRead, OpenKey, OpenKeyRejected, OpenedKey, PartInfo, UpdateVersion,
-    UpdateVersionRejected, VersionChange, VersionUpdated, WriteSession,
+    CommitRejected, InlineWrite, KeyCommitted, LifecycleEnd, LookupKey, LookupPurpose,
+    LookupRejected, ObjectInfo, ObjectRead, OpenKey, OpenKeyRejected, OpenedKey, PartInfo,
+    UpdateVersion, UpdateVersionRejected, VersionChange, VersionUpdated, WriteSession,
 };
 pub use listing::{
     KeyPage, KeySummary, ListEntry, ListKeys, ListVersions, MarkerSummary, VersionEntry,

@@ -76,6 +76,9 @@ impl Reconcile for KeyDeletion {
         if !is_full && self.last.is_some_and(|last| last.elapsed() < self.every) {
             return Ok(PassStatus { requeue: Requeue::AfterInterval, report: Report::default() });
         }
+        // This gauge needs no service of its own, and deletions are one reason for it to change.
+        let inline_objects = self.log.read_local(om_core::inline::count)?;
+        metrics::gauge!("om_inline_objects").set(inline_objects as f64);
         // For up to an hour after a clock jump, the OM knows the current time only as a range.
         // Deletions are timestamped with the upper bound, but `now` is the lower bound. While the
         // storage is full, use the upper bound here too. Otherwise, newly deleted blocks would be

@@ -52,6 +52,11 @@ impl InlinePolicy {
             return has_space;
         }
         let has_space = machine.free_disk_bytes().is_ok_and(|free| free >= MIN_FREE_BYTES);
+        if !has_space && space.is_none_or(|(_, had_space)| had_space) {
+            tracing::warn!(
+                "the OM's disk has less than 2 GiB free, storing small objects on the datanodes"
+            );
+        }
         *space = Some((Instant::now(), has_space));
         has_space
     }

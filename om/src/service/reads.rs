@@ -154,7 +154,8 @@ impl OmService {
                 let encryption = row.body.encryption.as_ref();
                 let opening =
                     Opening::for_read(&entry.identity, encryption, sealed.as_ref(), span, &pieces)?;
-                let pieces = self.load_inline(tables, pieces)?;
+                let pieces = self.load_inline(tables, pieces);
+                let pieces = pieces.inspect_err(|_| self.count_failed_read(&request))?;
                 let parts = part_list(&row.body, request.wanted);
                 let ends = self
                     .lifecycles
@@ -189,12 +190,7 @@ impl OmService {
         let LookupResult { info, pieces, more, parts, opening, needed_acl, hides_tags, caller } =
             found;
         if request.gave_up {
-            metrics::counter!("om_reads_failed_total").increment(1);
-            self.failed_reads.lock().count(format!(
-                "{}/{}",
-                request.bucket,
-                request.key.as_str().escape_debug()
-            ));
+            self.count_failed_read(&request);
         }
         let pieces = self.locate(pieces, &caller, request.refresh, &cx).await?;
         let open_with = match opening {
@@ -202,6 +198,13 @@ impl OmService {
             None => None,
         };
         Ok(api::ObjectRead { info, pieces, more, parts, open_with, needed_acl, hides_tags })
+    }
+
+    /// Records that an object cannot be read, so that `trioxide admin status` shows it.
+    fn count_failed_read(&self, request: &api::LookupKey) {
+        metrics::counter!("om_reads_failed_total").increment(1);
+        let object = format!("{}/{}", request.bucket, request.key.as_str().escape_debug());
+        self.failed_reads.lock().count(object);
     }
 
     /// Reads the inline blocks of the pieces. `tables` must be the view that the pieces came from,

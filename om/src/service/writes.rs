@@ -252,7 +252,7 @@ impl OmService {
             block_size: self.config.block_size,
             encryption: None,
             needed_acl: false,
-            is_inline: true,
+            inline_until: Some(self.log.machine().deduplicates_until()),
         })
     }
 
@@ -298,7 +298,7 @@ impl OmService {
             block_size: self.config.block_size,
             encryption: seal_with,
             needed_acl: false,
-            is_inline: false,
+            inline_until: None,
         })
     }
 
@@ -388,7 +388,7 @@ impl OmService {
     ) -> Result<api::KeyCommitted, CallError<api::CommitRejected>> {
         type Rejected = api::CommitRejected;
         let session = request.session.into_core();
-        let length = request.inline.as_ref().map_or(0, |data| data.0.len() as u64);
+        let length = request.inline.as_ref().map_or(0, |write| write.data.0.len() as u64);
         if length > InlineData::MAX_LENGTH {
             let why = format!("an inline object cannot have {length} bytes");
             return Err(CallError::NotApplied(NotApplied::Refused(why)));
@@ -443,8 +443,9 @@ impl OmService {
         let id = proposal_id(&cx, Kind::Commit);
         let committed = match request.inline {
             None => self.log.propose(id, command, cx.deadline).await,
-            Some(data) => {
-                self.log.propose(id, CommitInline { commit: command, data }, cx.deadline).await
+            Some(api::InlineWrite { data, until }) => {
+                let command = CommitInline { commit: command, data, last_index: until };
+                self.log.propose(id, command, cx.deadline).await
             }
         };
         let committed = committed

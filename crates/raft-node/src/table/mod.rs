@@ -29,7 +29,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use sha2::{Digest, Sha256};
-use tables::{ReadTables, StorageFault};
+use tables::{ReadTables, StorageFault, Table};
 use types::LogIndex;
 
 use crate::{
@@ -116,6 +116,12 @@ impl<C: Core> TableMachine<C> {
         reader(&view.layers(&self.shared), view.progress.index())
     }
 
+    /// Returns the last log index at which a retry is certain to be recognized, for a request that
+    /// has not been proposed yet.
+    pub fn deduplicates_until(&self) -> LogIndex {
+        LogIndex(self.shared.current.read().view.progress.index().0 + answers::SLOTS)
+    }
+
     /// Returns the space that is available on the disk of the tables.
     pub fn free_disk_bytes(&self) -> std::io::Result<u64> {
         let status = rustix::fs::statvfs(&self.shared.path)?;
@@ -127,11 +133,12 @@ impl<C: Core> TableMachine<C> {
         self.shared.stats.read()
     }
 
-    /// Hashes all currently stored rows without blocking readers or writers.
+    /// Hashes all currently stored rows, except those of [`Core::data_table`]. Blocks neither
+    /// readers nor writers.
     pub fn digest(&self) -> Result<StateDigest, StorageFault> {
         self.shared.flush()?;
         let pinned = self.shared.pin()?;
-        let hashed = digest(&pinned, &self.shared.stats);
+        let hashed = digest(&pinned, &self.shared.stats, self.core.data_table());
         self.shared.faults.note(hashed)
     }
 
@@ -188,11 +195,20 @@ impl<C: Core> TableMachine<C> {
     }
 }
 
-fn digest(pinned: &Pinned, stats: &Stats) -> Result<StateDigest, StorageFault> {
+fn digest(
+    pinned: &Pinned,
+    stats: &Stats,
+    skipped: Option<Table>,
+) -> Result<StateDigest, StorageFault> {
     let mut hash = Sha256::new();
     let mut rows = 0;
     let mut cursor = pinned.cursor(&[], None, stats)?;
     while let Some((key, sealed)) = cursor.sealed_row() {
+        if let Some(table) = skipped.filter(|table| key.first() == Some(&table.id)) {
+            // No core can use the last table, which has the answers.
+            cursor.forward_to(&[table.id + 1])?;
+            continue;
+        }
         let value = unseal(key, sealed)?;
         for part in [key, value] {
             hash.update((part.len() as u64).to_le_bytes());

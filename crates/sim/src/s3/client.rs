@@ -197,11 +197,11 @@ impl Client {
         self.put("/versioned?versioning=", body.into()).await.map(drop)
     }
 
-    /// Writes and reads five objects through each gateway.
+    /// Writes and reads five objects through each gateway. They are too large to be inline.
     pub(crate) async fn check_service(&self) -> Result<(), String> {
         for gateway in self.gateways.iter().flat_map(|gateway| [gateway; 5]) {
             let id = os::random();
-            let (target, body) = (format!("/plain/service-{id}"), content(id, 100));
+            let (target, body) = (format!("/plain/service-{id}"), content(id, 5000));
             exchange(gateway, signed("PUT", &target, &[], body.clone())).await?.success()?;
             let read = exchange(gateway, signed("GET", &target, &[], Bytes::new())).await?;
             self.expect(read.status != 404, || format!("{target} is lost"));

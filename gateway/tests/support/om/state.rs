@@ -95,7 +95,7 @@ impl State {
             block_size: BLOCK,
             encryption: sealed,
             needed_acl: false,
-            is_inline: false,
+            inline_until: None,
         }
     }
 

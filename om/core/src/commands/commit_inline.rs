@@ -13,8 +13,8 @@ use crate::rows::{Session, SessionRow};
 /// Works like [`CommitKey`], but stores the object's bytes in the namespace ([`inline`]). The name
 /// and the bytes are in one log entry, so they become durable with the same sync.
 ///
-/// The write has no session row, because it allocates no blocks. As with a delete, only the request
-/// id prevents a retry from being applied twice.
+/// The write has no session row, because it allocates no blocks. Only the request id prevents a
+/// retry from being applied twice.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct CommitInline {
     /// Must not list any blocks.
@@ -22,6 +22,10 @@ pub struct CommitInline {
     pub commit: CommitKey,
     #[n(1)]
     pub data: InlineData,
+    /// Last log index at which the command may be applied. After that, the result of an earlier
+    /// attempt may have been forgotten.
+    #[n(2)]
+    pub last_index: LogIndex,
 }
 
 impl CommitInline {
@@ -30,7 +34,10 @@ impl CommitInline {
         log: LogIndex,
         tables: &mut dyn WriteTables,
     ) -> ApplyResult<KeyCommitted, CommitKeyRejected> {
-        let Self { commit, data } = self;
+        let Self { commit, data, last_index } = self;
+        if log > last_index {
+            return Err(CommitKeyRejected::NoSuchSession.into());
+        }
         if !commit.blocks.is_empty() {
             return Err(CommitKeyRejected::ForeignBlock.into());
         }
@@ -69,7 +76,8 @@ mod tests {
 
     fn write_of(om: &Namespace, bucket: BucketId, name: &str, text: &'static str) -> CommitInline {
         let session = Session { object: ObjectId(om.now().0), bucket, opened: om.now() };
-        CommitInline { commit: om.commit_of(session, name, []), data: InlineData(text.into()) }
+        let (commit, data) = (om.commit_of(session, name, []), InlineData(text.into()));
+        CommitInline { commit, data, last_index: LogIndex(u64::MAX) }
     }
 
     fn write(om: &mut Namespace, bucket: BucketId, name: &str, text: &'static str) {
@@ -126,6 +134,16 @@ mod tests {
         let failed = CommitKeyRejected::PreconditionFailed(Some(Precondition::IfNoneMatch));
         assert_eq!(om.apply(second), Err(failed));
         assert_eq!(count(&om), 1);
+    }
+
+    #[test]
+    fn a_retry_that_is_too_late_to_be_recognized_changes_nothing() {
+        let (mut om, bucket) = with_bucket();
+        let retry = write_of(&om, bucket, "note", "first");
+        write(&mut om, bucket, "note", "second");
+        let retry = CommitInline { last_index: LogIndex(2), ..retry };
+        assert_eq!(om.apply(retry), Err(CommitKeyRejected::NoSuchSession));
+        assert_eq!(read(&om, bucket, "note").0, "second");
     }
 
     #[test]

@@ -17,9 +17,9 @@ use crate::rows::{
 use crate::sizes::{object_mismatch, part_mismatch};
 use crate::tables::{
     ACCESS_KEYS, BLOCK_REFS, BUCKET_CONFIGS, BUCKET_NAMES, BUCKET_USAGE, BUCKETS,
-    COMPLETED_BY_TIME, COMPLETED_UPLOADS, DELETED, DELETED_DIRECTORIES, KEYS, NULL_VERSIONS,
-    OPEN_KEYS, PARTS, SESSIONS, SESSIONS_BY_EXPIRY, UPLOADS, USER_BUCKETS, USERS, VERSIONS,
-    VOLUME_USAGE,
+    COMPLETED_BY_TIME, COMPLETED_UPLOADS, DELETED, DELETED_DIRECTORIES, INLINE_DATA, KEYS,
+    NULL_VERSIONS, OPEN_KEYS, PARTS, SESSIONS, SESSIONS_BY_EXPIRY, UPLOADS, USER_BUCKETS, USERS,
+    VERSIONS, VOLUME_USAGE,
 };
 
 /// Tables whose rows [`check_row`] can check.
@@ -39,6 +39,7 @@ pub const CHECKED: &[Table] = &[
     BLOCK_REFS,
     BUCKET_USAGE,
     VOLUME_USAGE,
+    INLINE_DATA,
 ];
 
 /// Adds a message to `found` for each violation in a row.
@@ -165,6 +166,8 @@ pub fn check_row(
             let extra: u32 = decode(value, table.name)?;
             expect(found, extra > 0, || "a stored reference count is zero".to_owned());
         }
+        // Reading the row has also verified its checksum.
+        INLINE_DATA => expect(found, !value.is_empty(), || "inline data is empty".to_owned()),
         BUCKET_USAGE => {
             return usage::check_bucket(tables, key, &decode(value, table.name)?, found);
         }

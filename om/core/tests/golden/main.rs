@@ -542,7 +542,15 @@ fn all_commands() -> Vec<Command> {
     all.extend(limited(&all));
     all.extend(directories::commands());
     all.extend(all.iter().find_map(directories::with_parent));
+    all.extend(all.iter().find_map(as_inline));
     all
+}
+
+/// Turns a commit into one with inline data. Returns `None` for other commands.
+fn as_inline(command: &Command) -> Option<Command> {
+    let Command::CommitKey(commit) = command.clone() else { return None };
+    let commit = CommitKey { blocks: Vec::new(), ..commit };
+    Some(CommitInline { commit, data: InlineData("hi".into()), last_index: LogIndex(9) }.into())
 }
 
 #[test]
