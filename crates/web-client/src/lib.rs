@@ -8,6 +8,7 @@
 use std::error::Error;
 use std::io;
 use std::path::PathBuf;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -138,18 +139,21 @@ impl WebClient {
         self.send(request.map_err(|_| WebError::Address(address.to_string()))?, limits).await
     }
 
-    async fn exchange(
+    /// Returns a boxed future, so that hyper's client is compiled here and not in every caller.
+    fn exchange(
         &self,
         request: Request<Full<Bytes>>,
         max_bytes: usize,
-    ) -> Result<Response<Bytes>, WebError> {
-        let (head, body) = self.http.request(request).await?.into_parts();
-        let body = Limited::new(body, max_bytes).collect().await;
-        let body = body.map_err(|_| WebError::Body(max_bytes))?;
-        // Yield to the background task that returns the connection to the pool, so that the
-        // caller's next request can reuse it.
-        tokio::task::yield_now().await;
-        Ok(Response::from_parts(head, body.to_bytes()))
+    ) -> Pin<Box<dyn Future<Output = Result<Response<Bytes>, WebError>> + Send + '_>> {
+        Box::pin(async move {
+            let (head, body) = self.http.request(request).await?.into_parts();
+            let body = Limited::new(body, max_bytes).collect().await;
+            let body = body.map_err(|_| WebError::Body(max_bytes))?;
+            // Yield to the background task that returns the connection to the pool, so that the
+            // caller's next request can reuse it.
+            tokio::task::yield_now().await;
+            Ok(Response::from_parts(head, body.to_bytes()))
+        })
     }
 }
 
