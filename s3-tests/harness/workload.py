@@ -25,7 +25,18 @@ KIB, MIB = 1 << 10, 1 << 20
 # Larger objects are stored on datanodes. This is the default of `om.max_inline_size`.
 MAX_INLINE = 4 * KIB
 # Object sizes: empty, inline, small enough for a datanode's log, around one chunk, and larger.
-SIZES = [0, 100, MAX_INLINE, MAX_INLINE + 1, 5000, 64 * KIB, 64 * KIB + 1, 300 * KIB, MIB, 3 * MIB + 7]
+SIZES = [
+    0,
+    100,
+    MAX_INLINE,
+    MAX_INLINE + 1,
+    5000,
+    64 * KIB,
+    64 * KIB + 1,
+    300 * KIB,
+    MIB,
+    3 * MIB + 7,
+]
 PART = 5 * MIB
 
 

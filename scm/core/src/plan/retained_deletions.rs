@@ -17,7 +17,7 @@ use crate::rows::{
 };
 
 /// How long a deletion is retained while a datanode or a disk is absent: enough for a repair after
-/// a long weekend. Without a limit, a datanode that never returns would make the table grow forever.
+/// a long weekend. Without a limit, the table would grow forever if a datanode never returns.
 pub const RETENTION: Millis = Millis(4 * 24 * 3600 * 1000);
 
 /// How long a deletion is retained even if nothing seems to be absent. A datanode that has just
