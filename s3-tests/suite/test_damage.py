@@ -12,7 +12,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 from cluster import Cluster
 from conftest import keys_of
 from harness.clients import boto
-from harness.damage import flip_bit
+from harness.damage import find, flip_bit
 from harness.faults import Faults
 from harness.server import ALICE, binary, http_get, wait_until
 from support import body_of
@@ -153,3 +153,24 @@ def test_replicas_with_different_damage_repair_each_other(tmp_path):
     finally:
         for name in cluster.names():
             cluster.process(name).kill()
+
+
+@pytest.mark.cluster
+@pytest.mark.xdist_group("cluster")
+def test_one_intact_replica_is_enough_and_none_causes_an_error(tmp_path):
+    """Ten objects have the same damage in two replicas, and five in all three."""
+    cluster = Cluster(tmp_path / "cluster", binary())
+    cluster.create(om=1, scm=1, datanode=3, gateway=1, free_ports=True)
+    try:
+        cluster.start().wait_ready().wait_writable()
+        put_all(boto(cluster.s3_urls()[0], cluster.keys, retries=8), 15)
+        folders = [cluster.data(name) for name in cluster.names("datanode")]
+        for n in range(15):
+            start = body(n)[:1000]
+            wait_until(lambda: all(find(one, start) for one in folders), 60, "three replicas")
+            for number, folder in enumerate(folders):
+                if n >= 10 or number != n % 3:
+                    flip_bit(folder, start)
+        assert readable(boto(cluster.s3_urls()[0], cluster.keys), 15) == list(range(10))
+    finally:
+        cluster.kill(*cluster.names())
