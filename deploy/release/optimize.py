@@ -46,9 +46,7 @@ def build(target, host, flags):
 
 def train(bench, binary, folder):
     """Runs a single server and a cluster under load. Each process writes a profile to `folder`."""
-    # `%c` updates the file continuously. The benchmark kills its servers, so they cannot write it
-    # when they exit.
-    environment = os.environ | {"LLVM_PROFILE_FILE": str(folder / "%p%c.profraw")}
+    environment = os.environ | {"LLVM_PROFILE_FILE": str(folder / "%p.profraw")}
     options = ["--servers", "trioxide,cluster", "--no-counters", "--data", folder / "data"]
     command = [bench, f"training={binary}", *options]
     subprocess.run(command, check=True, env=environment, stdout=subprocess.DEVNULL)
@@ -65,8 +63,7 @@ def main():
     profdata, folder = find_profdata(host), target / "profiles"
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
-    counting = [f"-Cprofile-generate={folder}", "-Cllvm-args=-runtime-counter-relocation"]
-    train(options.bench, build(target, host, counting), folder)
+    train(options.bench, build(target, host, [f"-Cprofile-generate={folder}"]), folder)
     merged = folder / "merged.profdata"
     subprocess.run([profdata, "merge", "-o", merged, *folder.glob("*.profraw")], check=True)
     optimized = build(target, host, [f"-Cprofile-use={merged}"])

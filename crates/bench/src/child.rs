@@ -1,10 +1,17 @@
 //! Child processes that do not outlive the benchmark.
 
 use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+use rustix::process::{Pid, Signal, kill_process};
 
 use crate::error::BenchError;
 
-/// Child process that is killed when this value is dropped.
+/// Time that a child gets to exit after SIGTERM. The servers of `make dist` write their profiles
+/// only if they exit normally.
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Child process that is stopped when this value is dropped.
 #[derive(Debug)]
 pub(crate) struct Started(pub(crate) Child);
 
@@ -17,6 +24,13 @@ impl Started {
 
 impl Drop for Started {
     fn drop(&mut self) {
+        let (pid, began) = (Pid::from_child(&self.0), Instant::now());
+        let mut is_running = || matches!(self.0.try_wait(), Ok(None));
+        if is_running() && kill_process(pid, Signal::TERM).is_ok() {
+            while is_running() && began.elapsed() < STOP_TIMEOUT {
+                std::thread::sleep(Duration::from_millis(20));
+            }
+        }
         // These calls fail only if the child has already exited.
         let _ = self.0.kill();
         let _ = self.0.wait();
