@@ -10,7 +10,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use datanode_api::{BlockFailed, BlockWriter, Replay};
 use gateway_core::encryption::StreamEncryptor;
-use gateway_core::payload::{BodyDecoder, BodySummary};
+use gateway_core::payload::{BodyDecoder, BodySummary, EtagDigest, PayloadPlan};
 use gateway_core::{S3Error, S3ErrorCode};
 use om_api::{
     AbandonKey, AllocateBlocks, AllocateRejected, CommittedBlock, OpenedKey, Requester,
@@ -340,22 +340,16 @@ pub(crate) async fn receive(
     Ok((summary, blocks))
 }
 
-/// Reads the body of an object that the OM stores inline. `length` is its declared length.
+/// Reads the body of an object that the OM stores inline.
 pub(crate) async fn receive_inline(
     cx: &mut OpContext,
-    mut decoder: BodyDecoder,
-    length: u64,
+    plan: PayloadPlan,
 ) -> Result<(BodySummary, InlineData), S3Error> {
-    let length = usize::try_from(length.min(InlineData::MAX_LENGTH)).unwrap_or(0);
-    let mut whole = Vec::with_capacity(length);
+    let mut decoder = cx.decoder(plan, EtagDigest::Needed, InlineData::MAX_LENGTH)?;
+    let mut whole = Vec::new();
     while let Some(bytes) = cx.body.next().await? {
         decoder.push(bytes);
         while let Some(data) = decoder.pull()? {
-            // The decoder refuses more bytes than were declared. This check also bounds the buffer
-            // if the OM has admitted too large an object.
-            if data.len() > length - whole.len() {
-                return Err(S3ErrorCode::EntityTooLarge.into());
-            }
             whole.extend_from_slice(&data);
         }
     }

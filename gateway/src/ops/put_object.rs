@@ -132,8 +132,7 @@ impl PutObject {
         session: WriteSession,
         until: LogIndex,
     ) -> Result<Stored, S3Error> {
-        let decoder = cx.decoder(self.plan.clone(), EtagDigest::Needed, MAX_PUT)?;
-        let (summary, data) = receive_inline(cx, decoder, self.plan.length().unwrap_or(0)).await?;
+        let (summary, data) = receive_inline(cx, self.plan.clone()).await?;
         let etag = etag(&summary, None)?;
         let inline = Some(InlineWrite { data, until });
         let commit = CommitKey { inline, ..self.commit(cx, session, etag, summary) };
