@@ -4,18 +4,19 @@
 //! A check returns an error while the cluster may still be working on the problem.
 
 use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
 use bytes::BytesMut;
 use datanode::Datanode;
 use datanode_api::{BlockAccess, ReadBlock};
 use futures_util::TryStreamExt;
-use raft_node::Core;
+use raft_node::{Core, StateDigest, TableMachine};
 use rpc::{LeaderCaller, PeerRole};
 use scm_api::token::{Access, BlockToken, Target};
 use scm_api::{ContainerPageRequest, Scm, ScmClient};
-use tables::{ReadTables, StorageFault};
-use types::{BlockId, DatanodeId, Endpoint, Replica, Timestamp};
+use tables::{ReadTables, StorageFault, Visit};
+use types::{BlockId, DatanodeId, Endpoint, LogIndex, Replica, Timestamp};
 
 use crate::cluster::Violations;
 use crate::counters::count;
@@ -54,7 +55,7 @@ impl Inspector {
         for member in members {
             let inspect = member.run(|(group, machine)| async move {
                 let violations = machine.read(|tables, _| invariants(tables))?;
-                Ok::<_, StorageFault>((group.status(), machine.digest()?, violations))
+                Ok::<_, StorageFault>((group.status(), full_digest(&machine)?, violations))
             });
             let inspected = inspect.await.ok_or("a member is not running")?;
             let (status, digest, violations) = inspected.map_err(|fault| fault.to_string())?;
@@ -66,7 +67,7 @@ impl Inspector {
             }
             match &first {
                 None => first = Some(digest),
-                Some(first) if first.index != digest.index => {
+                Some(first) if first.indexes() != digest.indexes() => {
                     return Err(format!("members are at different indexes: {first:?}, {status:?}"));
                 }
                 Some(first) if *first != digest => self
@@ -169,6 +170,35 @@ impl Inspector {
         }
         Ok(found)
     }
+}
+
+/// Digest of a member, with a hash of the inline data that [`TableMachine::digest`] skips.
+#[derive(Debug, PartialEq, Eq)]
+struct FullDigest {
+    rows: StateDigest,
+    data_index: LogIndex,
+    data_hash: u64,
+}
+
+impl FullDigest {
+    /// Returns the log indexes of the two hashes. An entry may be applied between them.
+    fn indexes(&self) -> (LogIndex, LogIndex) {
+        (self.rows.index, self.data_index)
+    }
+}
+
+fn full_digest<C: Core>(machine: &TableMachine<C>) -> Result<FullDigest, StorageFault> {
+    let rows = machine.digest()?;
+    machine.read(|tables, data_index| {
+        let mut hasher = DefaultHasher::new();
+        if let Some(table) = machine.core().data_table() {
+            tables.scan(table, b"", &mut |key, value| {
+                (key, value).hash(&mut hasher);
+                Ok(Visit::Next)
+            })?;
+        }
+        Ok(FullDigest { rows, data_index, data_hash: hasher.finish() })
+    })
 }
 
 async fn read(datanode: Arc<Datanode>, request: ReadBlock) -> Option<BytesMut> {
