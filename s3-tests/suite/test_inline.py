@@ -33,6 +33,14 @@ def is_on_datanode(server, body):
     return damage.find(server.data, body) is not None
 
 
+def flip_bit(data, body):
+    """Damages an inline object in the data directory of a stopped process."""
+    tables = data / "om/namespace.redb"
+    stored = tables.read_bytes()
+    assert body in stored
+    tables.write_bytes(stored.replace(body, bytes([body[0] ^ 1]) + body[1:]))
+
+
 def metric(server, name):
     lines = http_get(server.admin + "/metrics")[1].decode().splitlines()
     return sum(float(line.split()[1]) for line in lines if line.startswith(name))
@@ -101,10 +109,7 @@ def test_damaged_bytes_affect_only_their_object_on_a_single_server(new_server):
     server, s3 = start(new_server)
     broken, intact = put(s3, "broken", 1000), put(s3, "intact", 1000)
     server.stop()
-    tables = server.data / "om/namespace.redb"
-    stored = tables.read_bytes()
-    assert broken in stored
-    tables.write_bytes(stored.replace(broken, bytes([broken[0] ^ 1]) + broken[1:]))
+    flip_bit(server.data, broken)
     server.start().wait_ready()
     with refused("ServiceUnavailable", 503):
         body_of(boto(server.endpoint, keys_of(ALICE)), "bucket", "broken")
@@ -130,3 +135,27 @@ def test_small_objects_need_neither_datanodes_nor_the_same_leader(tmp_path):
         body = put(s3, "small", MAX_INLINE)
         cluster.kill(leader)
         assert body_of(s3, "bucket", "small") == body
+
+
+@pytest.mark.cluster
+@pytest.mark.timeout(600)
+def test_a_leader_with_damaged_bytes_exits_and_another_member_serves_them(tmp_path):
+    cluster = Cluster(tmp_path, binary()).create(free_ports=True, scm=1, gateway=1)
+    with contextlib.ExitStack() as cleanup:
+        cleanup.callback(lambda: cluster.kill(*cluster.names()))
+        cluster.start().wait_ready(timeout=180).wait_writable()
+        s3 = boto(cluster.s3_urls()[0], cluster.keys, retries=8)
+        s3.create_bucket(Bucket="bucket")
+        body = put(s3, "small", 1000)
+        member = cluster.wait_leader("om")
+        cluster.stop(member)
+        flip_bit(cluster.data(member), body)
+        cluster.start(member).wait_ready(member)
+
+        def is_leader():
+            cluster.admin("om", "transfer", member, check=False)
+            return cluster.wait_leader("om") == member
+
+        wait_until(is_leader, 60, "the damaged member is the leader")
+        assert body_of(s3, "bucket", "small") == body
+        wait_until(lambda: not cluster.process(member).alive(), 30, "the damaged member exits")
