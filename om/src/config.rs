@@ -78,7 +78,7 @@ pub struct Config {
     pub small_write: u64,
     /// Maximum size of an object that the OM stores inline. Zero disables inline objects.
     pub max_inline_size: u64,
-    /// Number of inline objects from which new objects go to the datanodes, however small they are.
+    /// Maximum number of inline objects. At the limit, small objects are stored on the datanodes.
     /// This limits the size of the namespace and of its snapshots.
     pub max_inline_objects: u64,
     /// Maximum size of one PUT, part or copy. The default is S3's limit.

@@ -105,8 +105,8 @@ pub trait Core: Send + Sync + 'static {
     /// the `last` of the previous call, a snapshot has replaced the tables in the meantime.
     fn applied(&self, _before: LogIndex, _last: LogIndex) {}
 
-    /// Table of user data, if there is one. The digest skips it, because its rows are large, and
-    /// because a damaged one must not stop the member.
+    /// Returns the table that contains object data, if there is one. The digest skips this table:
+    /// its rows are large, and a damaged row must not stop the member.
     fn data_table(&self) -> Option<Table> {
         None
     }

@@ -51,7 +51,7 @@ pub(crate) struct Located {
 }
 
 impl Located {
-    /// Returns the bytes of a small range, if the OM has sent exactly those.
+    /// Returns the bytes of the range if they are all in one small inline block.
     fn inline_bytes(&self, range: ByteRange) -> Option<Bytes> {
         let ([piece], None) = (self.pieces.as_slice(), &self.opening) else { return None };
         let data = piece.location.inline.as_ref().filter(|data| data.0.len() as u64 <= SMALL)?;

@@ -76,7 +76,7 @@ impl Reconcile for KeyDeletion {
         if !is_full && self.last.is_some_and(|last| last.elapsed() < self.every) {
             return Ok(PassStatus { requeue: Requeue::AfterInterval, report: Report::default() });
         }
-        // This gauge needs no service of its own, and deletions are one reason for it to change.
+        // Update this gauge here, because the pass runs regularly on the leader.
         let inline_objects = self.log.read_local(om_core::inline::count)?;
         metrics::gauge!("om_inline_objects").set(inline_objects as f64);
         // For up to an hour after a clock jump, the OM knows the current time only as a range.

@@ -294,7 +294,7 @@ pub struct OmSection {
     /// Maximum size of an object that the OM stores inline, next to its name. 0 stores all objects
     /// on datanodes.
     pub max_inline_size: Size,
-    /// Number of inline objects from which new objects go to the datanodes.
+    /// Maximum number of inline objects. At the limit, small objects are stored on the datanodes.
     pub max_inline_objects: u64,
 }
 

@@ -116,8 +116,8 @@ impl<C: Core> TableMachine<C> {
         reader(&view.layers(&self.shared), view.progress.index())
     }
 
-    /// Returns the last log index at which a retry is certain to be recognized, for a request that
-    /// has not been proposed yet.
+    /// Returns a log index up to which the retries of any request that is proposed from now on are
+    /// deduplicated.
     pub fn deduplicates_until(&self) -> LogIndex {
         LogIndex(self.shared.current.read().view.progress.index().0 + answers::SLOTS)
     }
@@ -205,7 +205,7 @@ fn digest(
     let mut cursor = pinned.cursor(&[], None, stats)?;
     while let Some((key, sealed)) = cursor.sealed_row() {
         if let Some(table) = skipped.filter(|table| key.first() == Some(&table.id)) {
-            // No core can use the last table, which has the answers.
+            // The addition cannot overflow, because table 255 is reserved for request results.
             cursor.forward_to(&[table.id + 1])?;
             continue;
         }
