@@ -1,9 +1,9 @@
 //! Question: how much more does each operation cost than the same request to a bare HTTP server?
 //!
 //! Estimate, in CPU seconds per 1,000 requests: HEAD 0.1 (HTTP 0.05, signature 0.02, lookup 0.03).
-//! GET adds a block read with its checksum, 0.05. PUT adds two digests and two Raft entries, 0.2.
-//! DELETE writes one entry, so it costs half a PUT. A page of 1,000 keys takes 4 µs per key. For
-//! large objects, the digests dominate a write (5 s per GiB), and the copies a read (0.3 s).
+//! GET adds the read of an inline row, 0.01. PUT adds two digests and a Raft entry with data, 0.15.
+//! DELETE writes a small entry, and adds half of that. A page of 1,000 keys takes 4 µs per key.
+//! For large objects, the digests dominate a write (5 s per GiB), and the copies a read (0.3 s).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Writes object data into blocks.
+//! Writes object data into blocks, or collects it if the OM stores the object inline.
 //!
 //! If a block write fails and the data is still in memory, the gateway writes it to another block.
 //! Otherwise, the gateway returns an error that asks the client to retry. If the client disconnects

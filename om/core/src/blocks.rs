@@ -4,7 +4,7 @@
 //! block was allocated is also a reference. The first reference needs no row: [`BLOCK_REFS`] counts
 //! only additional references, which copies create. The log entry that removes the last reference
 //! adds the block to [`DELETED`]. A block is therefore never both live and deleted, and never
-//! deleted twice.
+//! deleted twice. An [`inline`] block is deleted at once instead.
 //!
 //! A commit asserts that it links or frees each block of its session exactly once. However,
 //! `apply` does not assert that the freed blocks of several objects are distinct. An SCM of an
