@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import subprocess
 
 import pytest
 
@@ -148,12 +149,15 @@ def test_a_leader_with_damaged_bytes_exits_and_another_member_serves_them(tmp_pa
         s3.create_bucket(Bucket="bucket")
         body = put(s3, "small", 1000)
         member = cluster.wait_leader("om")
+        member_id = cluster.admin("om", "roles")["leader"]
         cluster.stop(member)
         flip_bit(cluster.data(member), body)
         cluster.start(member).wait_ready(member)
 
         def is_leader():
-            cluster.admin("om", "transfer", member, check=False)
+            # The transfer fails until the member has caught up.
+            with contextlib.suppress(subprocess.CalledProcessError):
+                cluster.admin("om", "transfer", "--to", str(member_id))
             return cluster.wait_leader("om") == member
 
         wait_until(is_leader, 60, "the damaged member is the leader")
