@@ -17,8 +17,8 @@ use crate::notifications::{Event, note};
 use crate::paths;
 use crate::quota;
 use crate::rows::{
-    BucketRow, EventKind, KeyRow, ObjectChecksum, Origin, PartEntry, Sequence, Session,
-    SessionEncryption, SessionRow, Versioning,
+    BucketRow, EventKind, KeyRow, ObjectChecksum, ObjectProperties, Origin, PartEntry, Sequence,
+    Session, SessionEncryption, SessionRow, Versioning,
 };
 use crate::sizes;
 use crate::versions::check_newer;
@@ -171,7 +171,7 @@ impl AppendKey {
             .ok_or(AppendKeyRejected::TooLarge)?;
         row.body.pieces.extend(sorted.pieces);
         row.head.etag = self.etag;
-        row.head.checksum = self.checksum;
+        row.set_properties(ObjectProperties { checksum: self.checksum, ..row.properties() });
         Ok((row, sorted.unused))
     }
 }
@@ -212,7 +212,7 @@ fn put(
         return Ok(KeyCommitted::new(row.head, bucket));
     }
     // The new version does not inherit the previous version's Object Lock settings.
-    row.head.lock = None;
+    row.set_properties(ObjectProperties { lock: None, ..row.properties() });
     for piece in &current.body.pieces {
         add_reference(tables, piece.block)?;
     }

@@ -8,7 +8,9 @@ use super::{ApplyResult, Never};
 use crate::namespace;
 use crate::notifications::{Event, note};
 use crate::paths;
-use crate::rows::{self, BucketRow, EventKind, KeyRow, Sequence, VersionRow, version_key};
+use crate::rows::{
+    self, BucketRow, EventKind, KeyRow, ObjectProperties, Sequence, VersionRow, version_key,
+};
 use crate::tables::VERSIONS;
 
 /// A planned storage class transition for one version.
@@ -101,8 +103,11 @@ impl VersionMove {
             };
             note(tables, bucket, moved, sequence, None)?;
         }
-        row.head.storage_class = Some(self.class);
-        row.body.replication = Some(self.replication);
+        row.set_properties(ObjectProperties {
+            storage_class: Some(self.class),
+            replication: Some(self.replication),
+            ..row.properties()
+        });
         match self.place {
             VersionPlace::Current => paths::rewrite(tables, bucket.id, &self.key, &row)?,
             VersionPlace::Noncurrent => {

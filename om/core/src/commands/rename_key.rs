@@ -16,7 +16,9 @@ use crate::notifications::{Event, note};
 use crate::paths;
 use crate::quota;
 use crate::replace_limit::{self, ReplaceLimit};
-use crate::rows::{BucketRow, EventKind, KeyRow, Origin, Sequence, UserId, Versioning};
+use crate::rows::{
+    BucketRow, EventKind, KeyRow, ObjectProperties, Origin, Sequence, UserId, Versioning,
+};
 use crate::versions;
 
 /// Renames an object in a single log entry. Clients always see the object under exactly one of the
@@ -161,7 +163,7 @@ impl RenameKey {
         let mut row = source.clone();
         row.head.sequence = Sequence::new(log, 0);
         // The lock stays with the version under the old name. The new version is not locked.
-        row.head.lock = None;
+        row.set_properties(ObjectProperties { lock: None, ..row.properties() });
         let marker = self.remove_source(log, tables, &bucket, source, &mut freed)?;
         let committed = link(tables, &bucket, &self.key, replaced, row, &mut freed)?;
         let copied = Event::created(EventKind::Copy, &self.key, &committed);

@@ -69,9 +69,8 @@ pub struct PartEntry {
 
 /// Everything stored about an object besides its bytes.
 ///
-/// Commits, copies and uploads create these properties, and only `NewObject::put` maps them to the
-/// fields of a [`KeyRow`]. Commands that append to an object, rename it or move its bytes change
-/// the existing row instead.
+/// Commits, copies, completions, appends and moves all pass this value, and name only the fields
+/// that they change. A row stores it in two parts, so that listings can skip the larger one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ObjectProperties {
     pub owner: UserId,
@@ -177,6 +176,34 @@ pub struct KeyRow {
 }
 
 impl KeyRow {
+    pub fn properties(&self) -> ObjectProperties {
+        let Self { head, body } = self;
+        ObjectProperties {
+            owner: head.owner.clone(),
+            attributes: body.attributes.clone(),
+            checksum: head.checksum.clone(),
+            storage_class: head.storage_class.clone(),
+            replication: body.replication,
+            encryption: body.encryption.clone(),
+            lock: head.lock,
+            acl: body.acl.clone(),
+        }
+    }
+
+    pub(crate) fn set_properties(&mut self, properties: ObjectProperties) {
+        let Self { head, body } = self;
+        ObjectProperties {
+            owner: head.owner,
+            attributes: body.attributes,
+            checksum: head.checksum,
+            storage_class: head.storage_class,
+            replication: body.replication,
+            encryption: body.encryption,
+            lock: head.lock,
+            acl: body.acl,
+        } = properties;
+    }
+
     /// Decodes only the `head` field, skipping the body.
     pub(crate) fn decode_head(value: &[u8]) -> Result<KeyHead, StorageFault> {
         let mut decoder = Decoder::new(value);
