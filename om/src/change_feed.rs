@@ -8,8 +8,8 @@ use std::collections::VecDeque;
 
 use om_api::NamespaceChange;
 use om_core::changes::EntryChanges;
+use om_core::{ApplyError, ApplyResult};
 use parking_lot::Mutex;
-use tables::StorageFault;
 use types::LogIndex;
 
 /// Default memory limit for the feed.
@@ -107,15 +107,11 @@ impl ChangeFeed {
 
     /// Returns about `limit` changes after an index. The changes of one entry are never split
     /// across pages.
-    pub(crate) fn page(
-        &self,
-        after: LogIndex,
-        limit: usize,
-    ) -> Result<Result<FeedPage, OutOfRange>, StorageFault> {
+    pub(crate) fn page(&self, after: LogIndex, limit: usize) -> ApplyResult<FeedPage, OutOfRange> {
         let (found, last, more) = {
             let feed = self.0.lock();
             if after < feed.after || after > feed.last {
-                return Ok(Err(OutOfRange(feed.after)));
+                return Err(ApplyError::Rejected(OutOfRange(feed.after)));
             }
             let start = feed.entries.partition_point(|(index, _)| *index <= after);
             let (mut found, mut bytes, mut count) = (Vec::new(), 0, 0);
@@ -136,7 +132,7 @@ impl ChangeFeed {
         for (index, entry) in found {
             changes.extend(entry.decode()?.into_iter().map(|change| (index.0, change)));
         }
-        Ok(Ok(FeedPage { changes, last, more }))
+        Ok(FeedPage { changes, last, more })
     }
 }
 
@@ -221,7 +217,8 @@ mod tests {
         }
 
         fn page(&self, after: u64, limit: usize) -> Result<(Vec<u64>, u64, bool), u64> {
-            let page = self.feed.page(LogIndex(after), limit).expect("good changes");
+            let page =
+                om_core::outcome(self.feed.page(LogIndex(after), limit)).expect("good changes");
             page.map(|page| {
                 let indexes = page.changes.iter().map(|(index, _)| *index).collect();
                 (indexes, page.last.0, page.more)

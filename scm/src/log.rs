@@ -99,6 +99,14 @@ impl Log {
         self.machine.read(|tables, _| look(tables))
     }
 
+    /// Like [`Self::read`], for a call that the tables may cause to be rejected.
+    pub(crate) fn read_for_call<T, R>(
+        &self,
+        look: impl FnOnce(&dyn ReadTables) -> Result<T, ReadError<R>>,
+    ) -> Result<T, CallError<R>> {
+        self.machine.read(|tables, _| look(tables)).map_err(|ReadError(error)| error)
+    }
+
     /// Proposes a command on behalf of a caller. A retry with the same request id returns the
     /// original outcome.
     pub(crate) async fn propose<C: Change>(
@@ -136,6 +144,21 @@ pub(crate) fn refuse<R>(failure: CommandError) -> CallError<R> {
 pub(crate) fn storage_fault<R>(fault: &StorageFault) -> CallError<R> {
     error!(%fault, "cannot read the SCM's tables");
     CallError::unavailable("storage fault")
+}
+
+/// Error of a call that reads the tables. The `?` operator converts rejections and storage faults.
+pub(crate) struct ReadError<R>(pub(crate) CallError<R>);
+
+impl<R> From<CallError<R>> for ReadError<R> {
+    fn from(error: CallError<R>) -> Self {
+        Self(error)
+    }
+}
+
+impl<R> From<StorageFault> for ReadError<R> {
+    fn from(fault: StorageFault) -> Self {
+        Self(storage_fault(&fault))
+    }
 }
 
 /// Logs a storage fault, and converts it to the error that ends the pass.

@@ -22,12 +22,10 @@ impl OmService {
         self.require_admin(&cx, &request.by).await?;
         let limit = usize::try_from(request.limit).unwrap_or(usize::MAX).max(1);
         let page = self.log.machine().core().feed.page(LogIndex(request.after), limit);
-        match page.map_err(|fault| call_error(ReadError::Fault(fault)))? {
-            Ok(page) => {
-                Ok(api::ChangePage { changes: page.changes, last: page.last.0, more: page.more })
-            }
-            Err(OutOfRange(oldest)) => Err(CallError::Rejected(Rejected::OutOfRange(oldest.0))),
-        }
+        let page = page.map_err(|error| {
+            call_error(error.map_rejection(|OutOfRange(oldest)| Rejected::OutOfRange(oldest.0)))
+        })?;
+        Ok(api::ChangePage { changes: page.changes, last: page.last.0, more: page.more })
     }
 
     pub(super) async fn read_snapshot(

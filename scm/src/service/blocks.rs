@@ -17,7 +17,7 @@ use types::{DatanodeId, PipelineId, RequestId};
 use super::ScmService;
 use crate::convert::{Addresses, token_keys};
 use crate::leader::{LeaderState, SafeMode};
-use crate::log::{refuse, storage_fault};
+use crate::log::{ReadError, refuse, storage_fault};
 use crate::safe_mode::update_safe_mode;
 use crate::wakeups::wake_deletions;
 
@@ -47,11 +47,8 @@ impl ScmService {
             return Ok(leased(Vec::new()));
         }
         let shares = self.leader().with(|state| {
-            self.log()
-                .read(|tables| self.plan_shares(tables, state, lease))
-                .map_err(|fault| storage_fault(&fault))
+            self.log().read_for_call(|tables| self.plan_shares(tables, state, lease))
         })??;
-        let shares = shares.map_err(CallError::Rejected)?;
         let outcome = self
             .log()
             .propose(cx.request_id, AllocateBlocks { shares }, cx.deadline)
@@ -76,12 +73,13 @@ impl ScmService {
         tables: &dyn ReadTables,
         state: &mut LeaderState,
         lease: LeaseRequest,
-    ) -> Result<Result<Vec<SlotShare>, LeaseRejected>, StorageFault> {
+    ) -> Result<Vec<SlotShare>, ReadError<LeaseRejected>> {
         let nodes = state.view.nodes(&all::<DatanodeRow>(tables)?);
         let replication = lease.replication;
         let refused = |otherwise| {
             let is_full = is_full(tables, &nodes, replication, self.config().leases())?;
-            Ok(Err(if is_full { LeaseRejected::StorageFull } else { otherwise }))
+            let rejection = if is_full { LeaseRejected::StorageFull } else { otherwise };
+            Err(CallError::Rejected(rejection).into())
         };
         update_safe_mode(tables, state, &nodes, self.config().safe_mode())?;
         if state.safe_mode != SafeMode::Off {
@@ -100,7 +98,7 @@ impl ScmService {
         assert!(shares.iter().all(|share| share.count > 0), "a lease has an empty share");
         let planned: u32 = shares.iter().map(|share| share.count).sum();
         assert_eq!(planned, lease.count, "the shares must add up to the lease");
-        Ok(Ok(shares))
+        Ok(shares)
     }
 
     pub(super) fn locate(

@@ -17,7 +17,7 @@ use types::{DatanodeId, Timestamp};
 use super::ScmService;
 use crate::convert::{Addresses, heartbeat_report, token_keys};
 use crate::leader::{LeaderState, SafeMode};
-use crate::log::{refuse, storage_fault};
+use crate::log::{ReadError, refuse, storage_fault};
 use crate::wakeups::{wake, wake_deletions};
 
 impl ScmService {
@@ -83,12 +83,9 @@ impl ScmService {
     ) -> Result<HeartbeatReply, CallError<HeartbeatRejected>> {
         metrics::counter!("scm_heartbeats_total").increment(1);
         let now = self.clock().now();
-        let answered = self.leader().with(|state| {
-            self.log()
-                .read(|tables| answer(tables, state, cx, heartbeat, now))
-                .map_err(|fault| storage_fault(&fault))
+        let Answered { reply, has_news } = self.leader().with(|state| {
+            self.log().read_for_call(|tables| answer(tables, state, cx, heartbeat, now))
         })??;
-        let Answered { reply, has_news } = answered?;
         if has_news {
             wake(self.reconcilers());
         }
@@ -159,30 +156,26 @@ struct Answered {
     has_news: bool,
 }
 
-type Outcome = Result<Answered, CallError<HeartbeatRejected>>;
-
 fn answer(
     tables: &dyn ReadTables,
     state: &mut LeaderState,
     cx: &CallContext,
     heartbeat: &Heartbeat,
     now: Timestamp,
-) -> Result<Outcome, StorageFault> {
+) -> Result<Answered, ReadError<HeartbeatRejected>> {
     let id = heartbeat.id;
-    let not_registered = Err(CallError::Rejected(HeartbeatRejected::NotRegistered));
+    let not_registered = ReadError(CallError::Rejected(HeartbeatRejected::NotRegistered));
     let rows = all::<DatanodeRow>(tables)?;
     let Some((_, row)) = rows.iter().find(|(known, _)| *known == id) else {
-        return Ok(not_registered);
+        return Err(not_registered);
     };
-    if let Err(refused) = check_certificate(&cx.peer, &row.name) {
-        return Ok(Err(refused));
-    }
+    check_certificate(&cx.peer, &row.name)?;
     if superseded(&rows).contains(&id) {
-        return Ok(not_registered);
+        return Err(not_registered);
     }
     let (has_news, is_partial) = match state.view.record_heartbeat(id, heartbeat_report(heartbeat))
     {
-        HeartbeatOutcome::OtherProcess => return Ok(not_registered),
+        HeartbeatOutcome::OtherProcess => return Err(not_registered),
         HeartbeatOutcome::Accepted { has_news, is_partial } => (has_news, is_partial),
     };
     state.deleting.acknowledged(id, &heartbeat.deleted);
@@ -202,7 +195,7 @@ fn answer(
     }
     let reply = HeartbeatReply { orders, token_keys: keys_are_due.then(|| token_keys(&keys)) };
     let is_awaited = state.safe_mode != SafeMode::Off;
-    Ok(Ok(Answered { reply, has_news: has_news || is_awaited }))
+    Ok(Answered { reply, has_news: has_news || is_awaited })
 }
 
 fn orders(
