@@ -11,6 +11,9 @@ use crate::disk::DataFile;
 #[derive(Debug)]
 pub(crate) struct Syncer {
     state: Mutex<State>,
+    /// Held from the start of a sync until its failure is recorded. Linux reports a writeback error
+    /// to only one sync of a file descriptor, so a concurrent sync would succeed without its pages.
+    syncing: Mutex<()>,
     /// Sequence number of the last durable request, or the sync error. After a failure, all later
     /// requests fail, too.
     done: watch::Sender<Result<u64, Arc<str>>>,
@@ -24,7 +27,7 @@ struct State {
 
 impl Default for Syncer {
     fn default() -> Self {
-        Self { state: Mutex::default(), done: watch::Sender::new(Ok(0)) }
+        Self { state: Mutex::default(), syncing: Mutex::default(), done: watch::channel(Ok(0)).0 }
     }
 }
 
@@ -53,31 +56,32 @@ impl Syncer {
 
     /// Blocking version of [`Self::sync`].
     pub(crate) fn sync_blocking(&self, file: &DataFile) -> Result<(), Arc<str>> {
+        let _one_at_a_time = self.syncing.lock();
+        // Never retry: the kernel may have dropped the pages that it could not write, and a second
+        // sync would succeed without them.
         if let Err(why) = &*self.done.borrow() {
             return Err(Arc::clone(why));
         }
-        sync(file).map_err(|why| self.fail(&why))
+        metrics::counter!("datanode_container_syncs").increment(1);
+        file.sync().map_err(|error| {
+            let why: Arc<str> = error.to_string().into();
+            let _ = self.done.send_replace(Err(Arc::clone(&why)));
+            why
+        })
     }
 
     fn run(&self, file: &DataFile) {
         loop {
             let upto = self.state.lock().requested;
-            match sync(file) {
-                // Do not retry: the kernel may have dropped the pages that it could not write, and
-                // a second sync would succeed without them.
-                Err(why) => {
-                    self.fail(&why);
-                    return;
-                }
-                Ok(()) => {
-                    self.done.send_modify(|done| {
-                        if let Ok(done) = done {
-                            assert!(*done <= upto, "syncs must complete in request order");
-                            *done = upto;
-                        }
-                    });
-                }
+            if self.sync_blocking(file).is_err() {
+                return;
             }
+            self.done.send_modify(|done| {
+                if let Ok(done) = done {
+                    assert!(*done <= upto, "syncs must complete in request order");
+                    *done = upto;
+                }
+            });
             let mut state = self.state.lock();
             if state.requested == upto {
                 state.is_running = false;
@@ -85,17 +89,6 @@ impl Syncer {
             }
         }
     }
-
-    fn fail(&self, why: &str) -> Arc<str> {
-        let why: Arc<str> = why.into();
-        let _ = self.done.send_replace(Err(Arc::clone(&why)));
-        why
-    }
-}
-
-fn sync(file: &DataFile) -> Result<(), String> {
-    metrics::counter!("datanode_container_syncs").increment(1);
-    file.sync().map_err(|error| error.to_string())
 }
 
 #[cfg(test)]
