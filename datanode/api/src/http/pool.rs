@@ -13,6 +13,7 @@ use hyper_util::rt::TokioIo;
 use types::Endpoint;
 
 use super::Dial;
+use super::batched::{Batched, READ_BUFFER};
 
 pub(super) type RequestBody = UnsyncBoxBody<Bytes, std::io::Error>;
 
@@ -61,7 +62,8 @@ impl Pool {
     pub(super) async fn fresh(&self, endpoint: &Endpoint) -> std::io::Result<Connection> {
         let io = self.dial.dial(endpoint).await?;
         let (sender, connection) = http1::Builder::new()
-            .handshake(TokioIo::new(io))
+            .max_buf_size(READ_BUFFER)
+            .handshake(TokioIo::new(Batched::new(io)))
             .await
             .map_err(std::io::Error::other)?;
         tokio::spawn(async move {

@@ -73,7 +73,7 @@ impl Lane {
         self.sent == length && self.is_open()
     }
 
-    /// Request to commit a block through its pipeline's log.
+    /// Returns whether the call is still running.
     pub(super) fn is_open(&self) -> bool {
         !self.capacity.is_closed()
     }
