@@ -87,7 +87,7 @@ impl Store {
         });
         let file =
             synced.map_err(|error| StorageFault(format!("opening {}: {error}", path.display())))?;
-        guarded("opening the tables", || {
+        let opened = guarded("opening the tables", || {
             let database = redb::Builder::new().set_cache_size(cache_bytes).create_file(file)?;
             // Write the tables only if they are missing, so that an existing file can be opened on
             // a full disk.
@@ -98,6 +98,13 @@ impl Store {
                 transaction.commit()?;
             }
             Ok(Self { database })
+        });
+        opened.map_err(|fault| {
+            StorageFault(format!(
+                "{}: {}; if the file is damaged, see \"Damaged tables\" in docs/operations.md",
+                path.display(),
+                fault.0
+            ))
         })
     }
 
