@@ -145,6 +145,8 @@ const EDGES: &[(&str, &[&str])] = &[
             "server-membership",
         ],
     ),
+    // Compiles some files of other packages again, and needs their dependencies.
+    ("schedules", &["types", "tables", "runtime", "rpc", "om-api", "datanode-api", "gateway-core"]),
     ("bench", &[]),
     ("tidy", &[]),
 ];

@@ -74,7 +74,7 @@ impl Imports {
             rest = after;
             match (first, after) {
                 (TokenTree::Punct(hash), [TokenTree::Group(attribute), item @ ..])
-                    if hash.as_char() == '#' && is_test(attribute.stream()) =>
+                    if hash.as_char() == '#' && is_skipped(attribute.stream()) =>
                 {
                     rest = item.iter().position(is_end).map_or(&[], |end| &item[end + 1..]);
                 }
@@ -150,8 +150,10 @@ fn tokens(file: &Path) -> TokenStream {
     code.parse().unwrap_or_else(|error| panic!("{}: {error}", file.display()))
 }
 
-fn is_test(attribute: TokenStream) -> bool {
-    attribute.to_string().split_whitespace().collect::<String>() == "cfg(test)"
+/// Returns whether an attribute marks test code, or a module that belongs to another package.
+fn is_skipped(attribute: TokenStream) -> bool {
+    let text: String = attribute.to_string().split_whitespace().collect();
+    text == "cfg(test)" || text.starts_with("path=")
 }
 
 /// Returns whether an item ends with this token.
