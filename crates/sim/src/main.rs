@@ -8,6 +8,7 @@
 mod checkers;
 mod cluster;
 mod counters;
+mod crash_points;
 mod member;
 mod nemesis;
 mod network;
@@ -50,6 +51,15 @@ enum Action {
     Mutants(runner::Run),
     /// Simulates one seed and prints all violations.
     One(One),
+    /// Cuts the power of a cluster before each kind of disk operation in a fixed script.
+    CrashPoints(crash_points::CrashPoints),
+    /// Cuts the power before one step of that script, and prints all violations.
+    Crash {
+        #[arg(long)]
+        step: usize,
+        #[command(flatten)]
+        common: Common,
+    },
     /// Checks that histories in Jepsen's format are linearizable.
     Check {
         #[arg(required = true)]
@@ -61,13 +71,20 @@ enum Action {
 
 #[derive(Debug, Clone, Args)]
 struct One {
-    #[arg(long)]
-    seed: u64,
+    #[command(flatten)]
+    common: Common,
     #[command(flatten)]
     options: runner::Options,
     /// Writes the operations on registers to this file, in Jepsen's format.
     #[arg(long)]
     history: Option<PathBuf>,
+}
+
+/// Options of every single simulation.
+#[derive(Debug, Clone, Args)]
+struct Common {
+    #[arg(long)]
+    seed: u64,
     /// Plants this bug, which the simulation should detect.
     #[arg(long, value_enum)]
     plant: Option<planted::Bug>,
@@ -83,7 +100,9 @@ fn main() -> ExitCode {
     match Command::parse().action {
         Action::Run(run) => runner::run(&run),
         Action::Mutants(run) => runner::mutants(&run),
-        Action::One(one) => simulate(&one),
+        Action::One(one) => run_one(&one),
+        Action::CrashPoints(points) => points.run(),
+        Action::Crash { step, common } => crash(&common, step),
         Action::Check { histories } => check(&histories),
         Action::SaveDisks { file } => save_disks(&file),
     }
@@ -138,8 +157,37 @@ impl FormatTime for Stamp {
     }
 }
 
-/// Runs one simulation in this process.
-fn simulate(one: &One) -> ExitCode {
+fn run_one(one: &One) -> ExitCode {
+    let report = simulate(&one.common, async |dir| {
+        let runner::Options { scenario, seconds, faults } = &one.options;
+        let plan = Plan { faults: scenario.faults(faults), length: Duration::from_secs(*seconds) };
+        match scenario {
+            Scenario::Raft => scenarios::raft::run(dir, &plan).await,
+            Scenario::Cluster => scenarios::cluster::run(dir, &plan).await,
+        }
+    });
+    if let Some(path) = &one.history {
+        std::fs::write(path, &report.history)
+            .unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+    }
+    exit(&report)
+}
+
+fn crash(common: &Common, step: usize) -> ExitCode {
+    exit(&simulate(common, async |dir| {
+        let (report, steps) = scenarios::crash::run(dir, step).await;
+        steps.iter().for_each(|name| println!("{}{name}", crash_points::STEP));
+        report
+    }))
+}
+
+/// Exits without waiting for the threads of the simulated processes, which still exist.
+fn exit(report: &Report) -> ! {
+    std::process::exit(if report.violations.is_empty() { 0 } else { 1 })
+}
+
+/// Runs one simulation in this process, and prints its result.
+fn simulate(one: &Common, scenario: impl AsyncFnOnce(&Path) -> Report) -> Report {
     os::fix_addresses();
     if let Some(level) = one.log {
         let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr);
@@ -155,24 +203,13 @@ fn simulate(one: &One) -> ExitCode {
         if let Some(path) = &one.trace {
             os::trace_to(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
         }
-        let runner::Options { scenario, seconds, faults } = &one.options;
-        let plan = Plan { faults: scenario.faults(faults), length: Duration::from_secs(*seconds) };
-        let report = match scenario {
-            Scenario::Raft => scenarios::raft::run(dir, &plan).await,
-            Scenario::Cluster => scenarios::cluster::run(dir, &plan).await,
-        };
-        (report, os::trace_digest())
+        (scenario(dir).await, os::trace_digest())
     });
-    print(one, &report, digest);
-    if let Some(path) = &one.history {
-        std::fs::write(path, &report.history)
-            .unwrap_or_else(|error| panic!("{}: {error}", path.display()));
-    }
-    // The threads of the simulated processes still exist, so exit without waiting for them.
-    std::process::exit(if report.violations.is_empty() { 0 } else { 1 })
+    print(one.seed, &report, digest);
+    report
 }
 
-fn print(one: &One, report: &Report, digest: u64) {
+fn print(seed: u64, report: &Report, digest: u64) {
     for violation in &report.violations {
         println!("VIOLATION {violation}");
     }
@@ -180,7 +217,7 @@ fn print(one: &One, report: &Report, digest: u64) {
         report.coverage.iter().map(|(name, count)| format!("{name}={count}")).collect();
     println!(
         "seed={} violations={} operations={} simulated={:.1}s trace={digest:016x} {}",
-        one.seed,
+        seed,
         report.violations.len(),
         report.operations,
         report.simulated.as_secs_f64(),

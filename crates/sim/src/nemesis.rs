@@ -102,6 +102,7 @@ pub(crate) struct Nemesis {
     chosen: Vec<Fault>,
     /// Maximum pause between two faults.
     pause: Duration,
+    pub(crate) max_clock_jump: Duration,
     ends: BTreeMap<(Duration, u64), End>,
     injected: u64,
     pub(crate) counts: BTreeMap<Fault, u64>,
@@ -121,7 +122,9 @@ impl Nemesis {
             chosen = faults.to_vec();
         }
         let pause = millis(1500..30_000) / cluster.machines.len() as u32;
-        Self { chosen, pause, ends: BTreeMap::new(), injected: 0, counts: BTreeMap::new() }
+        let max_clock_jump = Duration::from_secs([20, 3600][os::below(2) as usize]);
+        let (ends, counts) = (BTreeMap::new(), BTreeMap::new());
+        Self { chosen, pause, max_clock_jump, ends, injected: 0, counts }
     }
 
     /// Injects faults until this time, and then ends all faults that are still active.
@@ -234,8 +237,8 @@ impl Nemesis {
             }
             Fault::KillAtStep => os::kill_after(process.pid, os::below(300)),
             _ => {
-                let hour = 3_600_000;
-                os::shift_clock(process.pid, os::below(2 * hour) as i64 - hour as i64);
+                let max = self.max_clock_jump.as_millis() as u64;
+                os::shift_clock(process.pid, os::below(2 * max) as i64 - max as i64);
                 self.end_later(millis(1000..10_000), End::Clock(at));
             }
         }

@@ -22,8 +22,9 @@ const EXPECTED_EVENTS: &str = "
     LostPage NoSpace SlowSync TornPage FaultsInFirstStart RemovedMember
     datanode_blocks_fetched datanode_containers_fetched om_sessions_expired_total
     scm_deletions_repeated_total
-    CheckedCommit CheckedCreation CheckedLeaks CheckedListing CheckedObject CheckedQuota
-    CheckedReplicas CheckedRows CheckedScrubber CheckedUpgrade CheckedUpload CheckedVersion";
+    CheckedCommit CheckedCreation CheckedLeaks CheckedLeaksAfterClockJump CheckedListing
+    CheckedObject CheckedQuota CheckedReplicas CheckedRows CheckedScrubber CheckedUpgrade
+    CheckedUpload CheckedVersion";
 
 /// Options that determine, together with the seed, what happens in a simulation.
 #[derive(Debug, Clone, Args)]
@@ -119,11 +120,17 @@ pub(crate) fn disks_of(process: u32) -> PathBuf {
 /// Runs one seed in a new process. Returns the last line of its output, or the whole output if it
 /// failed.
 fn run_one(options: &Options, seed: u64, plant: Option<Bug>) -> Result<String, String> {
+    let output = run_child(&options.arguments(seed), plant)?;
+    Ok(output.lines().last().unwrap_or_default().to_owned())
+}
+
+/// Runs this program with other arguments, and returns its output.
+pub(crate) fn run_child(arguments: &str, plant: Option<Bug>) -> Result<String, String> {
     let program = std::env::current_exe().map_err(|error| error.to_string())?;
     let planted: Vec<String> =
         plant.iter().flat_map(|bug| ["--plant".to_owned(), name_of(bug)]).collect();
     let child = Command::new(program)
-        .args(options.arguments(seed).split(' '))
+        .args(arguments.split(' '))
         .args(planted)
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
@@ -135,10 +142,10 @@ fn run_one(options: &Options, seed: u64, plant: Option<Bug>) -> Result<String, S
     // A simulation that has crashed leaves its disks behind.
     let _ = std::fs::remove_dir_all(disks);
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    match text.lines().last() {
-        Some(last) if output.status.success() => Ok(last.to_owned()),
-        _ => Err(format!("{text}{}{}", String::from_utf8_lossy(&output.stderr), output.status)),
+    if output.status.success() {
+        return Ok(text);
     }
+    Err(format!("{text}{}{}", String::from_utf8_lossy(&output.stderr), output.status))
 }
 
 pub(crate) fn run(run: &Run) -> ExitCode {

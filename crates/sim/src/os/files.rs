@@ -15,6 +15,7 @@ use libc::{size_t, ssize_t};
 use super::disk::{self, Disk, DiskId, ReadFault};
 use super::real::{self, set_errno};
 use super::scheduler::{self, ThreadId, current_thread, with};
+use super::steps;
 use crate::planted::Bug;
 
 /// Virtual duration of a write to the page cache, in nanoseconds.
@@ -28,6 +29,7 @@ const SYNC_SPREAD: u64 = 900_000;
 struct Place {
     me: ThreadId,
     disk: DiskId,
+    file: c_int,
     inode: u64,
     is_folder: bool,
 }
@@ -63,7 +65,7 @@ fn place(file: c_int) -> Result<Option<Place>, c_int> {
     let Some(disk) = own_disk(me)? else { return Ok(None) };
     let inode = status.st_ino;
     let is_here = is_folder || disk::with(disk, |disk, _| disk.is_tracked(inode));
-    Ok(is_here.then_some(Place { me, disk, inode, is_folder }))
+    Ok(is_here.then_some(Place { me, disk, file, inode, is_folder }))
 }
 
 fn fail(error: c_int) -> c_int {
@@ -78,6 +80,7 @@ fn outcome(done: io::Result<()>) -> Result<(), c_int> {
 impl Place {
     /// Prepares a write to this range, or returns the error with which the write must fail.
     fn before_write(self, from: u64, length: u64) -> Result<(), c_int> {
+        steps::before(self.disk, "writes", || path_of_open(self.file));
         let switch = with(|state| {
             state.now += WRITE;
             state.count_step(self.me);
@@ -101,7 +104,8 @@ impl Place {
         })
     }
 
-    fn sync(self, file: c_int) -> Result<(), c_int> {
+    fn sync(self) -> Result<(), c_int> {
+        steps::before(self.disk, "syncs", || path_of_open(self.file));
         let (id, took) = disk::with(self.disk, |disk, random| {
             let hiccup = if random.one_in(200) { 40 } else { 1 };
             let slowness = disk.faults.slowness.max(1);
@@ -115,7 +119,7 @@ impl Place {
             return Err(libc::EIO);
         }
         with(|state| state.trace.disk(state.now, "sync", 0, took));
-        let is_skipped = self.is_skipped(file);
+        let is_skipped = self.is_skipped();
         disk::with(self.disk, |disk, _| {
             let fails = disk.faults.fail_syncs > 0;
             disk.end_sync(self.inode, id, !is_skipped && !fails);
@@ -125,7 +129,7 @@ impl Place {
                 return if Bug::IgnoredSyncError.is_planted() { Ok(()) } else { Err(libc::EIO) };
             }
             if self.is_folder && !is_skipped {
-                let folder = std::fs::read_link(format!("/proc/self/fd/{file}"));
+                let folder = std::fs::read_link(format!("/proc/self/fd/{}", self.file));
                 return outcome(folder.and_then(|folder| disk.synced_folder(&folder)));
             }
             Ok(())
@@ -137,16 +141,19 @@ impl Place {
     }
 
     /// Whether a planted bug skips this sync.
-    fn is_skipped(self, file: c_int) -> bool {
+    fn is_skipped(self) -> bool {
         (Bug::NoFolderSync.is_planted() && self.is_folder)
-            || (Bug::ReplyBeforeSync.is_planted() && has_extension(file, disk::LOG))
-            || (Bug::UnsyncedBlock.is_planted() && has_extension(file, disk::CONTAINER))
+            || (Bug::ReplyBeforeSync.is_planted() && has_extension(self.file, disk::LOG))
+            || (Bug::UnsyncedBlock.is_planted() && has_extension(self.file, disk::CONTAINER))
     }
 }
 
+fn path_of_open(file: c_int) -> PathBuf {
+    std::fs::read_link(format!("/proc/self/fd/{file}")).unwrap_or_default()
+}
+
 fn has_extension(file: c_int, wanted: &str) -> bool {
-    let path = std::fs::read_link(format!("/proc/self/fd/{file}")).unwrap_or_default();
-    path.extension().is_some_and(|extension| extension == wanted)
+    path_of_open(file).extension().is_some_and(|extension| extension == wanted)
 }
 
 /// Prepares a write to this range of any file.
@@ -214,6 +221,18 @@ fn at_path<T>(
     }
     let Some(disk) = own_disk(me)? else { return Ok(None) };
     disk::with(disk, |disk, _| disk.contains(path).then(|| change(disk)).transpose())
+}
+
+/// Like [`at_path`], for an operation that changes a directory.
+fn change_name<T>(
+    operation: &str,
+    path: &Path,
+    change: impl FnOnce(&mut Disk) -> Result<T, c_int>,
+) -> Result<Option<T>, c_int> {
+    if let Some(Ok(Some(disk))) = current_thread().map(own_disk) {
+        steps::before(disk, operation, || path);
+    }
+    at_path(path, change)
 }
 
 /// Opens a file on the disk of the process. Returns `None` for other files.
@@ -318,7 +337,7 @@ extern "C" fn ftruncate64(file: c_int, length: i64) -> c_int {
 fn sync(file: c_int) -> Option<c_int> {
     match place(file) {
         Ok(None) => None,
-        Ok(Some(place)) => Some(place.sync(file).map_or_else(fail, |()| 0)),
+        Ok(Some(place)) => Some(place.sync().map_or_else(fail, |()| 0)),
         Err(error) => Some(fail(error)),
     }
 }
@@ -342,7 +361,7 @@ unsafe extern "C" fn rename(from: *const c_char, to: *const c_char) -> c_int {
     if current_thread().is_some() {
         // SAFETY: The caller upholds the contract.
         let (from, to) = unsafe { (path_of(from), path_of(to)) };
-        match at_path(&from, |disk| outcome(disk.rename(&from, &to))) {
+        match change_name("renames", &from, |disk| outcome(disk.rename(&from, &to))) {
             Ok(Some(())) => return 0,
             Ok(None) => {}
             Err(error) => return fail(error),
@@ -359,7 +378,7 @@ unsafe extern "C" fn unlink(path: *const c_char) -> c_int {
     if current_thread().is_some() {
         // SAFETY: The caller upholds the contract.
         let gone = unsafe { path_of(path) };
-        match at_path(&gone, |disk| outcome(disk.remove(&gone))) {
+        match change_name("removes", &gone, |disk| outcome(disk.remove(&gone))) {
             Ok(Some(())) => return 0,
             // Another process can run the destructors of a dead one, if it has the last reference.
             Ok(None) if with(|state| state.disks.iter().any(|disk| disk.contains(&gone))) => {
@@ -382,7 +401,7 @@ unsafe extern "C" fn mkdir(path: *const c_char, mode: u32) -> c_int {
         let folder = unsafe { path_of(path) };
         // SAFETY: As above.
         let make = || unsafe { real::mkdir(path, mode) };
-        let made = at_path(&folder, |disk| {
+        let made = change_name("creates", &folder, |disk| {
             let made = make();
             if made == 0 {
                 disk.created_folder(&folder);
@@ -541,7 +560,7 @@ unsafe extern "C" fn linkat(
 ) -> c_int {
     // SAFETY: The caller upholds the contract.
     let (old, new) = unsafe { (path_of(from), path_of(to)) };
-    match at_path(&new, |disk| outcome(disk.link(&old, &new))) {
+    match change_name("links", &new, |disk| outcome(disk.link(&old, &new))) {
         Ok(Some(())) => 0,
         // SAFETY: The caller upholds the contract.
         Ok(None) => unsafe { real::linkat(from_folder, from, to_folder, to, flags) },

@@ -20,6 +20,7 @@ mod image;
 mod random;
 mod real;
 mod scheduler;
+pub(crate) mod steps;
 
 use std::time::Duration;
 

@@ -208,6 +208,12 @@ impl State {
         }
     }
 
+    /// Kills all processes that run on a machine, which leaves only the scenario itself.
+    pub(super) fn kill_machines(&mut self) {
+        let on_machines = self.processes.iter_mut().filter(|process| process.disk.is_some());
+        on_machines.for_each(|process| process.is_alive = false);
+    }
+
     /// Counts a step of this thread towards [`Process::steps_left`].
     pub(super) fn count_step(&mut self, thread: ThreadId) {
         let process = self.process(self.process_of(thread));

@@ -9,6 +9,7 @@ mod multipart;
 mod objects;
 mod quota;
 mod registers;
+pub(crate) mod script;
 mod versions;
 
 use std::sync::Arc;

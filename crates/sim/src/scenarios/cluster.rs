@@ -9,7 +9,7 @@ use om_api::{
     AccessKeyId, DisplayUser, EnsureUser, KeyPair, Om, OmClient, Requester, SecretKey,
     SetBucketQuota, SigningKeyRequest, UserId,
 };
-use raft_node::Core;
+use raft_node::{CompactionPolicy, Core};
 use rpc::{LeaderCaller, PeerRole};
 use runtime::Shutdown;
 use types::{BucketName, BucketPath, Endpoint};
@@ -30,24 +30,53 @@ use crate::s3::{self, Archive, Client, Quota, Workloads};
 /// Duration of the faults during the first start, which one seed in four has.
 const FIRST_START: Duration = Duration::from_secs(3);
 /// Time without faults within which every gateway must serve writes and reads.
-const SERVES_WITHIN: Duration = Duration::from_secs(60);
+pub(super) const SERVES_WITHIN: Duration = Duration::from_secs(60);
 /// Time without faults within which all replicas must be restored and unused blocks be freed.
-const HEALS_WITHIN: Duration = Duration::from_secs(120);
+pub(super) const HEALS_WITHIN: Duration = Duration::from_secs(120);
 
 fn endpoints(role: &str, count: u64) -> Vec<Endpoint> {
     (1..=count).map(|number| Endpoint(format!("{role}-{number}"))).collect()
 }
 
-/// Creates the machines. The seed chooses their settings.
-fn build(dir: &Path, oms: u64, datanodes: u64) -> (Cluster, Inspector, Client) {
+/// Size and settings of a cluster.
+pub(super) struct Settings {
+    oms: u64,
+    datanodes: u64,
+    compaction: CompactionPolicy,
+    small_write: u64,
+    max_inline_objects: u64,
+}
+
+impl Settings {
+    /// Lets the seed choose the settings.
+    fn random(oms: u64, datanodes: u64) -> Self {
+        Self {
+            oms,
+            datanodes,
+            compaction: group::compaction(60),
+            small_write: os::below(2) * (64 << 10),
+            // Small objects are stored on datanodes, inline, or in both places.
+            max_inline_objects: [0, 8, u64::MAX][os::below(3) as usize],
+        }
+    }
+
+    /// Returns settings with a short log and with inline objects, in which no block may leak.
+    pub(super) fn for_crashes() -> Self {
+        let compaction = group::compaction(10);
+        Self { oms: 3, datanodes: 3, compaction, small_write: 0, max_inline_objects: u64::MAX }
+    }
+}
+
+/// Creates the machines.
+pub(super) fn build(dir: &Path, settings: Settings) -> (Cluster, Inspector, Client) {
+    let Settings { oms, datanodes, compaction, small_write, max_inline_objects } = settings;
     let deployment = Arc::new(Deployment {
         network: Network::default(),
         oms: endpoints("om", oms),
         scms: endpoints("scm", 3),
-        compaction: group::compaction(60),
-        small_write: os::below(2) * (64 << 10),
-        // Small objects are stored on datanodes, inline, or in both places.
-        max_inline_objects: [0, 8, u64::MAX][os::below(3) as usize],
+        compaction,
+        small_write,
+        max_inline_objects,
         written: Default::default(),
     });
     let mut builder = Builder { dir, deployment: Arc::clone(&deployment), machines: Vec::new() };
@@ -124,7 +153,7 @@ fn remove_if_leading<C: Core>(member: &GroupMember<C>, leaving: Endpoint) {
 
 /// Starts a small cluster, writes the [`Archive`], and cuts the power.
 pub(crate) async fn save_disks(dir: &Path) -> Result<SavedDisks, String> {
-    let (mut cluster, inspector, client) = build(dir, 3, 3);
+    let (mut cluster, inspector, client) = build(dir, Settings::random(3, 3));
     start(&mut cluster, &inspector, &client).await?;
     Archive::write(&client).await?;
     eventually(&mut cluster, "converge", HEALS_WITHIN, async || inspector.check_replicas().await)
@@ -144,7 +173,7 @@ pub(crate) async fn run(dir: &Path, plan: &Plan) -> Report {
         1 | 2 => (None, 5),
         _ => (None, 3),
     };
-    let (mut cluster, inspector, client) = build(dir, oms, 3 + os::below(3));
+    let (mut cluster, inspector, client) = build(dir, Settings::random(oms, 3 + os::below(3)));
     watch_panics(&cluster.violations);
     if archive.is_some() {
         let saved = SavedDisks::earlier_release();
@@ -188,7 +217,7 @@ pub(crate) async fn run(dir: &Path, plan: &Plan) -> Report {
     report
 }
 
-async fn start(
+pub(super) async fn start(
     cluster: &mut Cluster,
     inspector: &Inspector,
     client: &Client,
@@ -242,12 +271,17 @@ async fn phases(
         })
         .await?;
     }
-    // After a clock jump, the OM deliberately keeps blocks for up to an hour longer.
-    if !nemesis.counts.contains_key(&Fault::ClockJump) {
+    // The OM deliberately keeps blocks for as much longer as its clock has jumped, and an hour
+    // would take too long to simulate.
+    let has_jumped = nemesis.counts.contains_key(&Fault::ClockJump);
+    if !has_jumped || nemesis.max_clock_jump < HEALS_WITHIN {
         eventually(cluster, "free unused blocks", HEALS_WITHIN, async || {
             inspector.check_leaks().await
         })
         .await?;
+        if has_jumped {
+            count("CheckedLeaksAfterClockJump");
+        }
     }
     // A member asks for admission only when it starts, and its removal may have come later.
     if nemesis.counts.contains_key(&Fault::RemoveMember) {
@@ -283,11 +317,11 @@ async fn check_scrubber(cluster: &mut Cluster, inspector: &Inspector) -> Result<
 }
 
 /// Repeats a check until it succeeds. Meanwhile, restarts processes as a service manager does.
-async fn eventually(
+pub(super) async fn eventually(
     cluster: &mut Cluster,
     goal: &str,
     limit: Duration,
-    check: impl AsyncFn() -> Result<(), String>,
+    mut check: impl AsyncFnMut() -> Result<(), String>,
 ) -> Result<(), String> {
     let began = os::now();
     loop {

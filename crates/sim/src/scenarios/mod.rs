@@ -1,6 +1,7 @@
 //! Simulated clusters with their clients, faults and checks.
 
 pub(crate) mod cluster;
+pub(crate) mod crash;
 mod group;
 mod inspector;
 pub(crate) mod raft;
