@@ -12,7 +12,6 @@ use datanode_api::http::BoxedIo;
 use datanode_api::http::wire::{
     Call, Head, OUTCOME, Outcome, RejectionStatus, failure_to_answer, to_cbor,
 };
-use datanode_api::http::{Batched, READ_BUFFER};
 use datanode_api::{
     BlockAccess, ByteStream, ChunkChecksums, ContainerAccess, ExportContainer, MAX_INLINE_BLOCK,
     PutBlock, PutContent, PutRejected, ReadBlock, ReadChecksums, WriteBlock,
@@ -131,8 +130,7 @@ pub async fn serve_connection(
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(HEAD_TIMEOUT)
-        .max_buf_size(READ_BUFFER)
-        .serve_connection(TokioIo::new(Batched::new(io)), service);
+        .serve_connection(TokioIo::new(io), service);
     let mut connection = std::pin::pin!(connection);
     tokio::select! {
         ended = &mut connection => return ended.map_err(|error| error.to_string()),

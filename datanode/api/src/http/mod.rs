@@ -25,12 +25,10 @@
 //! [`BlockWritten`]: crate::BlockWritten
 //! [`CopyRecord`]: crate::CopyRecord
 
-mod batched;
 mod client;
 mod dial;
 mod pool;
 pub mod wire;
 
-pub use batched::{Batched, READ_BUFFER};
 pub use client::HttpBlocks;
 pub use dial::{BoxedIo, Dial, Io, PlainTcp};

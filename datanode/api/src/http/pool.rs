@@ -13,7 +13,6 @@ use hyper_util::rt::TokioIo;
 use types::Endpoint;
 
 use super::Dial;
-use super::batched::{Batched, READ_BUFFER};
 
 pub(super) type RequestBody = UnsyncBoxBody<Bytes, std::io::Error>;
 
@@ -62,8 +61,7 @@ impl Pool {
     pub(super) async fn fresh(&self, endpoint: &Endpoint) -> std::io::Result<Connection> {
         let io = self.dial.dial(endpoint).await?;
         let (sender, connection) = http1::Builder::new()
-            .max_buf_size(READ_BUFFER)
-            .handshake(TokioIo::new(Batched::new(io)))
+            .handshake(TokioIo::new(io))
             .await
             .map_err(std::io::Error::other)?;
         tokio::spawn(async move {
