@@ -6,7 +6,7 @@ SHELL := /bin/bash
 	cluster-stop bench s3-tests fuzz sim sim-mutants drill-kill drill-power-cut drill-failover \
 	drill-leader drill-outages drill-catchup venv release image image-minio test-image test-chart \
 	test-applications packages test-packages docs bench-hadoop drill-partition drill-faults drill-programs \
-	prove sim-program dist
+	prove sim-program dist models drill-corruption drill-reclaim drill-rebuild drill-limits
 
 PYTHON ?= python3
 # Data directories of `make run` and `make cluster`.
@@ -85,6 +85,9 @@ help:
 	@echo '  make drill-kill | drill-power-cut | drill-failover | drill-leader | drill-catchup | drill-partition'
 	@echo '                     kill processes under load and check that no acknowledged write is lost'
 	@echo '  make drill-faults  cause clock jumps, failed syncs, flipped bits and full disks in a cluster'
+	@echo '  make drill-corruption | drill-reclaim | drill-rebuild | drill-limits'
+	@echo '                     damage stored bytes, count freed blocks, time a repair, slow down a disk'
+	@echo '  make models        compare the namespace and the block store with models, in 20,000 sequences'
 	@echo '  make drill-outages measure how long writes stop after a partition and on a full disk'
 	@echo '  make prove         run simulations and drills, and write docs/durability-report.md; can be resumed'
 	@echo '  make fuzz          fuzz the parsers for untrusted input (needs cargo-fuzz and nightly Rust)'
@@ -264,10 +267,19 @@ sim-program:
 sim: sim-program
 	$(SIM) run --seeds $(SIM_SEEDS) --require-coverage --scenario cluster
 	$(SIM) run --seeds 1..41 --scenario raft
+	$(SIM) crash-points
 	$(SIM) run --seeds 1..21 --seconds 5 --twice
 
 sim-mutants: sim-program
 	$(SIM) mutants --seeds 1..2001
+
+# `make test` runs the same tests with fewer sequences.
+model = PROPTEST_CASES=$(1) cargo test --locked --workspace $(2) $(3) 2>&1 \
+	| grep --invert-match --extended-regexp '^ *(Running|Finished|running|$$)| 0 passed; 0 failed'; \
+	echo '$(3): $(1) sequences'
+models:
+	@$(call model,19000,--test random,the_namespace_behaves_like_a_simple_model)
+	@$(call model,1000,--lib,any_history_keeps_exactly_the_acknowledged_blocks)
 
 # For example, PROVE_ARGS='--seeds 100 --parts seeds'.
 prove: drill-programs
@@ -278,6 +290,9 @@ drill-programs: venv release sim-program
 
 drill-faults: drill-programs
 	cd s3-tests && ../$(VENV) -m drills.faults --bin $(RELEASE) $(DRILL_ARGS)
+
+drill-corruption drill-reclaim drill-rebuild drill-limits: drill-%: drill-programs
+	cd s3-tests && ../$(VENV) -m drills.$* --bin $(RELEASE) $(DRILL_ARGS)
 
 drill-partition: drill-programs
 	cd s3-tests && ../$(VENV) -m drills.partition --bin $(RELEASE) $(DRILL_ARGS)

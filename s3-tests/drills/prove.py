@@ -28,16 +28,21 @@ DRILLS = {
     "power_cut --file-system ext4": ("--cuts", 5),
     "power_cut --file-system xfs": ("--cuts", 5),
     "failover": ("--rounds", 1),
-    "leader": ("--rounds", 2),
+    "leader --faults kill restart": ("--rounds", 14),
+    "leader --faults stop freeze": ("--rounds", 3),
     "catchup": ("--keys", 5000),
     "partition": ("--rounds", 1),
     "outages": ("--rounds", 2),
     "faults --faults clock-jump": ("--rounds", 2),
-    "faults --faults sync-error": ("--rounds", 2),
+    "faults --faults sync-error": ("--rounds", 8),
     "faults --faults bit-flip": ("--rounds", 3),
     "faults --faults full-disk": ("--rounds", 2),
+    "corruption": ("--rounds", 1),
+    "reclaim": ("--seconds", 120),
+    "rebuild": ("--gib", 2),
+    "limits": ("--seconds", 15),
 }
-PARTS = ["seeds", "repeats", "mutants", "drills", "porcupine"]
+PARTS = ["seeds", "repeats", "crash-points", "models", "mutants", "drills", "porcupine"]
 # Seconds after which a simulation counts as stuck. One takes less than a minute.
 SEED_TIMEOUT = 1800
 # Number of seeds of each scenario whose histories are kept even if they pass.
@@ -143,6 +148,11 @@ def run(options, sim, server):
     if "repeats" in options.parts:
         arguments = "run --seeds 1..21 --seconds 10 --twice".split()
         run_once(sim, "repeats", [sim.program, *arguments, *jobs], deadline)
+    if "crash-points" in options.parts:
+        arguments = ["crash-points", "--per-name", str(2 * options.drill_scale)]
+        run_once(sim, "crash-points", [sim.program, *arguments, *jobs], deadline)
+    if "models" in options.parts:
+        run_once(sim, "models", ["make", "--silent", "-C", ROOT, "models"], deadline)
     if "mutants" in options.parts:
         arguments = ["mutants", "--seeds", f"1..{options.mutant_seeds + 1}"]
         run_once(sim, "mutants", [sim.program, *arguments, *jobs], deadline)

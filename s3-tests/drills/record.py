@@ -34,6 +34,12 @@ class Record:
         self.writes = 0
         # Acknowledged operations in the histories that were checked.
         self.operations = 0
+        # Other results, as sentences for the report.
+        self.notes = []
+
+    def note(self, sentence):
+        self.notes.append(sentence)
+        print(sentence, flush=True)
 
     def add_outage(self, fault, seconds):
         self.outages.setdefault(fault, []).append(seconds)
@@ -62,7 +68,7 @@ class Record:
 
     def save(self):
         values = {"outages": self.outages, "writes": self.writes, "operations": self.operations}
-        (self.folder / MEASUREMENTS).write_text(json.dumps(values))
+        (self.folder / MEASUREMENTS).write_text(json.dumps({**values, "notes": self.notes}))
 
     def print_summary(self):
         for fault, seconds in self.outages.items():
@@ -85,6 +91,15 @@ def new_parser(name, description):
         help="directory for histories, measurements, and the logs of a failed drill",
     )
     return parser
+
+
+@contextlib.contextmanager
+def running(cluster):
+    """Starts a cluster, waits until it accepts writes, and kills it after the `with` block."""
+    try:
+        yield cluster.start().wait_ready(timeout=180).wait_writable()
+    finally:
+        cluster.kill(*cluster.names())
 
 
 @contextlib.contextmanager

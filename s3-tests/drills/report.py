@@ -20,10 +20,10 @@ def table(head, rows):
     return "\n".join("| " + " | ".join(map(str, line)) + " |" for line in lines)
 
 
-def paragraph(text):
-    return textwrap.fill(
-        " ".join(text.split()), 100, break_long_words=False, break_on_hyphens=False
-    )
+def paragraph(text, bullet=""):
+    indents = {"initial_indent": bullet, "subsequent_indent": " " * len(bullet)}
+    words = " ".join(text.split())
+    return textwrap.fill(words, 100, break_long_words=False, break_on_hyphens=False, **indents)
 
 
 def block(lines):
@@ -102,6 +102,10 @@ def simulations(sim, entries):
         "A fault that is missing from this table was not tested.",
         table(["scenario", "event", "times", "seeds"], coverage),
         output("### Twenty seeds, each run twice", sim.get("repeats"), slice(3)),
+        output(
+            "### A power cut before each kind of step", sim.get("crash-points"), slice(-12, None)
+        ),
+        output("### Comparison with models", sim.get("models"), slice(-12, None)),
         output("### Planted bugs", sim.get("mutants"), slice(None)),
     ]
 
@@ -132,7 +136,7 @@ def findings(entries):
 
 
 def drills(server, names):
-    summary, sections, outages = [], [], {}
+    summary, sections, outages, notes = [], [], {}, []
     for name in names:
         results = server.starting_with(f"drill {name} ")
         if not results:
@@ -143,6 +147,7 @@ def drills(server, names):
             summary.append([title, verdict(result), round(result["seconds"]), *numbers])
             for fault, seconds in measured.get("outages", {}).items():
                 outages.setdefault(fault, []).extend(seconds)
+            notes += measured.get("notes", [])
             if not result["passed"]:
                 sections.append(output(f"### {title}", result, slice(-12, None)))
     rows = [
@@ -158,6 +163,7 @@ def drills(server, names):
             were read back and compared byte by byte. The checked operations are on shared keys,
             and the simulation's checker found their history linearizable."""
         ),
+        *(["\n".join(paragraph(note, "- ") for note in notes)] if notes else []),
         *sections,
         "### Outage after each kind of fault",
         paragraph(

@@ -9,7 +9,7 @@ import sys
 import pytest
 
 from conftest import keys_of, new_name
-from drills import ROOT, faults, partition, report
+from drills import ROOT, corruption, faults, partition, report
 from drills.results import Results
 from harness import virtual_disk
 from harness.registers import MAX_OPERATIONS, body
@@ -55,6 +55,14 @@ def test_a_cluster_under_load_survives_network_partitions(tmp_path):
             assert drill.wait() == 0
         finally:
             drill.terminate()
+
+
+@pytest.mark.cluster
+@pytest.mark.timeout(900)
+@pytest.mark.xdist_group("cluster")
+def test_members_with_damaged_logs_and_tables_refuse_to_start_and_join_again(tmp_path, record):
+    with corruption.started(tmp_path, binary(), record) as drill:
+        corruption.damage_members(drill, 2)
 
 
 def wait_for_operations(registers, count):
