@@ -39,7 +39,7 @@ DRILLS = {
     "faults --faults full-disk": ("--rounds", 2),
     "corruption": ("--rounds", 1),
     "reclaim": ("--seconds", 120),
-    "rebuild": ("--gib", 2),
+    "rebuild": ("--gib", 10),
     "limits": ("--seconds", 15),
 }
 PARTS = ["seeds", "repeats", "crash-points", "models", "mutants", "drills", "porcupine"]

@@ -1,10 +1,10 @@
 """Drill: a datanode loses its disk while clients write.
 
-The cluster must restore all replicas at 1 GiB a minute or faster. `status` must report a problem
-until the new disk has the bytes of every object.
+The drill needs free disk space for three copies. The cluster must restore all replicas at 1 GiB a
+minute or faster. `status` must report a problem until the new disk has the bytes of every object.
 """
 
-import hashlib
+import re
 import time
 
 from .record import new_parser, recording, running
@@ -28,7 +28,7 @@ def main():
             s3 = boto(cluster.s3_urls()[0], cluster.keys, retries=8)
             for bucket in (BUCKET, "load"):
                 s3.create_bucket(Bucket=bucket)
-            marks = [hashlib.sha256(b"%d" % n).digest() for n in range(options.gib * 16)]
+            marks = {b"<end of %d>" % n for n in range(options.gib * 16)}
             for mark in marks:
                 s3.put_object(Bucket=BUCKET, Key=mark.hex(), Body=mark.rjust(OBJECT_SIZE, b"x"))
             with Workload(
@@ -43,8 +43,9 @@ def main():
                 )
                 seconds = time.monotonic() - began
             cluster.kill("dn2")
-            copies = damage.count_copies([cluster.data("dn2")], marks)
-            assert all(copies.values()), "`status` reported no problem before the repair was done"
+            stored = damage.extents(cluster.data("dn2"))
+            found = {mark for *_, data in stored for mark in re.findall(rb"<end of \d+>", data)}
+            assert found == marks, "`status` reported no problem before the repair was done"
             record.writes += load.verify()
             record.note(f"A wiped datanode had its {options.gib} GiB again after {seconds:.0f} s.")
 
