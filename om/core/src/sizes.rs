@@ -25,11 +25,17 @@ pub(crate) fn total(pieces: &[Piece]) -> u64 {
 /// Describes a mismatch between an object's size and the total size of its parts or pieces. `None`
 /// if they match.
 pub(crate) fn object_mismatch(row: &KeyRow) -> Option<&'static str> {
+    let body = &row.body;
+    if body.parts.iter().any(|part| part.salt.is_some() != body.encryption.is_some()) {
+        return Some("only some parts are encrypted");
+    }
+    size_mismatch(row)
+}
+
+fn size_mismatch(row: &KeyRow) -> Option<&'static str> {
     let (size, body) = (row.head.size, &row.body);
     let parts = body.parts.iter().fold(0, |sum: u64, part| sum.saturating_add(part.size));
-    if body.parts.iter().any(|part| part.salt.is_some() != body.encryption.is_some()) {
-        Some("only some parts are encrypted")
-    } else if !body.parts.is_empty() && parts != size {
+    if !body.parts.is_empty() && parts != size {
         Some("the parts do not add up to the size")
     } else if total(&body.pieces) != stored_size(body, size) {
         Some("the pieces do not add up to the size")
@@ -56,15 +62,13 @@ pub(crate) fn assert_kept(was_right: bool, mismatch: Option<&'static str>) {
     );
 }
 
-/// Returns an error if the total length of an object's pieces differs from its stored size. A
-/// client would otherwise receive a truncated object, or bytes that do not belong to it.
+/// Returns an error if an object's parts or pieces do not add up to its size. A client would
+/// otherwise receive a truncated object, or bytes that do not belong to the requested part.
 pub fn check_readable(row: &KeyRow) -> Result<(), StorageFault> {
-    let (there, expected) = (total(&row.body.pieces), stored_size(&row.body, row.head.size));
-    if there == expected {
-        return Ok(());
+    match size_mismatch(row) {
+        None => Ok(()),
+        Some(mismatch) => Err(StorageFault(format!("cannot read {}: {mismatch}", row.head.object))),
     }
-    let object = row.head.object;
-    Err(StorageFault(format!("{object} has {there} stored bytes instead of {expected}")))
 }
 
 #[cfg(test)]
@@ -100,6 +104,19 @@ mod tests {
         let mut longer = row.clone();
         longer.head.size += 1;
         assert!(check_readable(&row).is_ok() && check_readable(&longer).is_err());
+    }
+
+    #[test]
+    fn an_object_whose_parts_do_not_add_up_is_not_readable() {
+        let mut om = Namespace::with_users(["ada"]);
+        let bucket = om.create_bucket("ada", "photos");
+        om.write(bucket, "cat", [(1, 10)]);
+        let mut row = om.current(bucket, "cat").expect("it exists");
+        let number = types::PartNumber::new(1).expect("legal");
+        row.body.parts.push(rows::PartEntry { number, size: 10, checksum: None, salt: None });
+        assert!(check_readable(&row).is_ok());
+        row.body.parts[0].size = 9;
+        assert!(check_readable(&row).is_err());
     }
 
     #[test]
