@@ -99,7 +99,7 @@ impl Log {
         self.machine.read(|tables, _| look(tables))
     }
 
-    /// Like [`Self::read`], for a call that the tables may cause to be rejected.
+    /// Reads the tables for a call. `look` can reject the call.
     pub(crate) fn read_for_call<T, R>(
         &self,
         look: impl FnOnce(&dyn ReadTables) -> Result<T, ReadError<R>>,

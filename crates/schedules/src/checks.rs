@@ -136,7 +136,9 @@ fn apply(machine: &TableMachine<LastIndex>, index: u64) {
     let command = Some(Command { request: None, bytes: &[] });
     let applied = Some(LogPosition { term: 1, leader: 1, index });
     let progress = Progress { applied, ..Progress::default() };
-    machine.apply(&[Entry { index: LogIndex(index), command }], progress).expect("it applies");
+    machine
+        .apply(&[Entry { index: LogIndex(index), command }], progress)
+        .expect("the entry applies");
 }
 
 /// Returns the applied index, after checking that the rows belong to it.
@@ -157,7 +159,7 @@ fn read(machine: &TableMachine<LastIndex>) -> u64 {
 pub fn readers_see_every_applied_entry_during_flushes(file: &Path) {
     let options = TableOptions { cache_bytes: 1 << 20, ..TableOptions::default() };
     let machine = TableMachine::open(file, LastIndex, options).expect("the tables open");
-    let first = machine.progress().expect("it is in memory").index().0 + 1;
+    let first = machine.progress().expect("the progress is in memory").index().0 + 1;
     apply(&machine, first);
     let applied = AtomicU64::new(first);
     in_parallel(4, move |number| match number {
@@ -172,7 +174,7 @@ pub fn readers_see_every_applied_entry_during_flushes(file: &Path) {
         _ => {
             let before = applied.load(SeqCst);
             assert!(
-                machine.flush().expect("it flushes").0 >= before,
+                machine.flush().expect("the tables flush").0 >= before,
                 "a flush has missed an entry"
             );
             assert!(read(&machine) >= before, "a flush has hidden an entry");

@@ -223,7 +223,7 @@ fn at_path<T>(
     disk::with(disk, |disk, _| disk.contains(path).then(|| change(disk)).transpose())
 }
 
-/// Like [`at_path`], for an operation that changes a directory.
+/// Records a step that changes a directory, and then runs `change` as [`at_path`] does.
 fn change_name<T>(
     operation: &str,
     path: &Path,

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use super::disk::DiskId;
 use super::scheduler;
 
-/// `None` while steps are not recorded.
+/// Steps of this run. `None` disables the recording.
 static STEPS: Mutex<Option<Steps>> = Mutex::new(None);
 
 struct Steps {

@@ -27,10 +27,11 @@ pub(crate) enum Request {
 }
 
 /// Requests, each with the name of its phase.
-pub(crate) const REQUESTS: [(&str, Request); 15] = [
+pub(crate) const REQUESTS: [(&str, Request); 16] = [
     ("put-inline", Request::Put("/plain/inline", 100)),
     ("put-small", Request::Put("/plain/small", 20_000)),
-    ("put-large", Request::Put("/plain/large", BLOCK_SIZE + 10_000)),
+    ("put-medium", Request::Put("/plain/medium", 50_000)),
+    ("put-large", Request::Put("/plain/large", BLOCK_SIZE + 40_000)),
     ("copy", Request::Copy { from: "/plain/large", to: "/plain/copy" }),
     ("overwrite", Request::Put("/plain/large", BLOCK_SIZE)),
     ("overwrite-with-inline", Request::Put("/plain/small", 200)),
@@ -52,9 +53,11 @@ pub(crate) struct Script {
     objects: BTreeMap<&'static str, Option<Bytes>>,
     /// Request that has no response yet.
     pending: Option<Request>,
+    /// Id of the last multipart upload. Empty before the first one.
     upload: String,
-    /// ETag and content of the current upload's parts.
+    /// ETag and content of the upload's parts.
     parts: Vec<(String, Bytes)>,
+    is_upload_open: bool,
     acknowledged: u64,
 }
 
@@ -86,6 +89,7 @@ impl Script {
             Request::AbortUpload => drop(client.send("DELETE", &upload, &[], Bytes::new()).await?),
         }
         self.objects.extend(effect);
+        self.is_upload_open = matches!(request, Request::CreateUpload | Request::UploadPart);
         self.pending = None;
         self.acknowledged += 1;
         Ok(())
@@ -107,6 +111,25 @@ impl Script {
             let is_old = found == self.objects.get(key).cloned().flatten();
             let is_new = pending.as_ref().is_some_and(|new| (&new.0, &new.1) == (key, &found));
             client.expect(is_old || is_new, || format!("{key} is lost or has wrong content"));
+        }
+        self.verify_upload(client).await
+    }
+
+    /// Checks that an open upload has its acknowledged parts, and that an ended one is gone.
+    async fn verify_upload(&self, client: &Client) -> Result<(), String> {
+        if self.upload.is_empty() {
+            return Ok(());
+        }
+        let Some(list) = client.get(&format!("{MULTIPART}?uploadId={}", self.upload)).await? else {
+            let may_end =
+                matches!(self.pending, Some(Request::CompleteUpload | Request::AbortUpload));
+            client.expect(may_end || !self.is_upload_open, || "the upload is lost".to_owned());
+            return Ok(());
+        };
+        client.expect(self.is_upload_open, || "an upload that has ended is back".to_owned());
+        let list = String::from_utf8_lossy(&list);
+        for (etag, _) in &self.parts {
+            client.expect(list.contains(etag.trim_matches('"')), || format!("part {etag} is lost"));
         }
         Ok(())
     }

@@ -60,10 +60,11 @@ impl Settings {
         }
     }
 
-    /// Returns settings with a short log and with inline objects, in which no block may leak.
+    /// Returns settings with a short log, with which the script uses every way to store an object.
     pub(super) fn for_crashes() -> Self {
         let compaction = group::compaction(10);
-        Self { oms: 3, datanodes: 3, compaction, small_write: 0, max_inline_objects: u64::MAX }
+        let small_write = 32 << 10;
+        Self { oms: 3, datanodes: 3, compaction, small_write, max_inline_objects: u64::MAX }
     }
 }
 
@@ -271,7 +272,7 @@ async fn phases(
         })
         .await?;
     }
-    // The OM deliberately keeps blocks for as much longer as its clock has jumped, and an hour
+    // A clock jump deliberately delays the freeing of blocks by the length of the jump. An hour
     // would take too long to simulate.
     let has_jumped = nemesis.counts.contains_key(&Fault::ClockJump);
     if !has_jumped || nemesis.max_clock_jump < HEALS_WITHIN {
