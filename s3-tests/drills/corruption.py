@@ -1,13 +1,14 @@
 """Drill: stored bytes change in container files, in logs and in tables.
 
 Clients never read wrong bytes. Damaged replicas are repaired within a minute. An object without an
-intact replica causes an error, and `status` names it. A process with a damaged log or table refuses
-to start, and joins again after the steps in docs/operations.md.
+intact replica causes an error, and `status` names it. A process with a damaged log or table exits,
+and joins again after the steps in docs/operations.md.
 """
 
 import contextlib
 import itertools
 import os
+import random
 import shutil
 import subprocess
 import time
@@ -151,41 +152,56 @@ def lose_objects(drill, count):
     drill.record.note(f"{count} objects without an intact replica: errors, named by `status`.")
 
 
-def damage_log(data, number):
-    """Flips a bit among the synced records of the log."""
+def damage_log(drill, data):
+    """Flips a bit among the synced records of the log. Returns the expected error message."""
     path = max((data / "raft").glob("wal-*.seg"), key=lambda path: path.stat().st_mtime)
     stored = path.read_bytes().rstrip(b"\0")
-    at = len(stored) * (3 + number % 4) // 10
+    at = len(stored) * random.randrange(30, 60) // 100
     # Skip the padding between two writes, which no checksum covers.
     at += next(n for n, byte in enumerate(stored[at:]) if byte)
     damage.overwrite(path, at, bytes([stored[at] ^ 1]))
+    return "damaged at byte"
 
 
-def damage_tables(data, _):
+def damage_header(drill, data):
     (path,) = data.rglob("*.redb")
     damage.overwrite(path, 0, bytes(PAGE))
+    return "magic number"
+
+
+def damage_row(drill, data):
+    """Changes the key of an object's row, also in the older copies of its page."""
+    (path,) = data.rglob("*.redb")
+    stored = path.read_bytes()
+    key = next(key for key in map(str.encode, drill.objects) if key in stored)
+    path.write_bytes(stored.replace(key, key[:-1] + bytes([key[-1] ^ 1])))
+    return "does not match its checksum"
 
 
 def damage_members(drill, count):
-    cases = [("om", damage_tables), ("datanode", damage_log), ("scm", damage_tables)]
-    cases += [("om", damage_log), ("scm", damage_log)]
+    cases = [("om", damage_row), ("datanode", damage_log), ("scm", damage_header)]
+    cases += [("om", damage_log), ("scm", damage_log), ("om", damage_header)]
     cluster = drill.cluster
     for number, (role, cause) in zip(range(count), itertools.cycle(cases)):
         drill.put(6)
         name = cluster.names(role)[number % 3]
         process, data = cluster.process(name), cluster.data(name)
-        cluster.kill(name)
-        cause(data, number)
+        cluster.stop(name)
+        message, logged = cause(drill, data), process.log.stat().st_size
         cluster.start(name)
-        assert process.wait(30) != 0
-        assert "damaged" in process.log_tail(1), process.log_tail()
+
+        def has_exited():
+            # A damaged row is found when it is read. `status` reads all rows.
+            drill.problems()
+            return not process.alive()
+
+        wait_until(has_exited, 60, f"{name} exits", pause=0.5)
+        assert message.encode() in process.log.read_bytes()[logged:], process.log_tail()
         drill.verify()
         shutil.rmtree(data / "raft" if role == "datanode" else data)
         cluster.start(name).wait_ready(name)
         wait_until(lambda: not drill.problems(), 120, f"{name} has joined again", pause=1)
-    drill.record.note(
-        f"{count} damaged logs and tables: the process refused to start, and rejoined."
-    )
+    drill.record.note(f"{count} damaged logs and tables: the process exited, and joined again.")
 
 
 @contextlib.contextmanager

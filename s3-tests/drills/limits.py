@@ -1,7 +1,7 @@
-"""Drill: each process has 256 MiB of memory and 256 file descriptors, and one disk is very slow.
+"""Drill: each process has a memory budget of 256 MiB and 256 file descriptors. One disk is slow.
 
-Uploads must continue, and no process may exceed its memory. Requests that need no sync on that disk
-may take at most three times as long as before, at the 99th percentile.
+No process may exceed its budget. Uploads wait for the slow disk, but they must succeed. Reads and
+inline writes must stay fast: their 99th percentile may grow by a factor of three at most.
 """
 
 import os
@@ -34,6 +34,12 @@ def percentile_99(s3, seconds):
     return statistics.quantiles(took, n=100)[98]
 
 
+def upload_time(s3):
+    began = time.monotonic()
+    s3.put_object(Bucket="probes", Key="uploaded", Body=os.urandom(200 * KIB))
+    return time.monotonic() - began
+
+
 def peak_memory(process):
     status = Path(f"/proc/{process.pid}/status").read_text()
     return int(re.search(r"VmHWM:\s*(\d+) kB", status)[1]) / 1024
@@ -61,16 +67,20 @@ def main():
                 began = time.monotonic()
                 slow.disk("dn1", sync_delay=SYNC_DELAY)
                 after = percentile_99(s3, options.seconds)
+                uploads = [upload_time(s3) for _ in range(5)]
+            assert max(uploads) > SYNC_DELAY, "no upload has waited for the slow disk"
             assert load.uploads_since(began) and not load.errors, load.errors
             record.add_outage("slow disk of a datanode", load.longest_gap(began, only_uploads=True))
             record.writes += load.verify()
             memory = max(peak_memory(cluster.process(name)) for name in cluster.names())
             record.note(
-                f"With a slow disk, the 99th percentile of other requests went from "
-                f"{before * 1000:.0f} to {after * 1000:.0f} ms. The largest process used "
+                f"With {SYNC_DELAY * 1000:.0f} ms added to each sync of one disk, uploads took up "
+                f"to {max(uploads) * 1000:.0f} ms. The 99th percentile of reads and inline writes "
+                f"went from {before * 1000:.0f} to {after * 1000:.0f} ms. The largest process used "
                 f"{memory:.0f} of {MEMORY_MIB} MiB."
             )
-            assert after <= 3 * before and memory <= MEMORY_MIB
+            assert after <= 3 * before, "the slow disk delays requests that do not write to it"
+            assert memory <= MEMORY_MIB, "a process has exceeded its memory budget"
 
 
 if __name__ == "__main__":

@@ -222,7 +222,8 @@ def main():
     except KeyboardInterrupt:
         raise SystemExit("interrupted; run the same command to continue") from None
     finally:
-        options.report.write_text(report.render(sim, server, DRILLS, obstacle))
+        previous = options.report.read_text() if options.report.exists() else ""
+        options.report.write_text(report.render(sim, server, DRILLS, obstacle, previous))
         print(f"wrote {options.report}; results and histories are in {options.results}")
     if sim.has_failures() or server.has_failures():
         raise SystemExit("some tests failed; see the report")

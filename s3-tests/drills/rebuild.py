@@ -4,12 +4,11 @@ The drill needs free disk space for three copies. The cluster must restore all r
 minute or faster. `status` must report a problem until the new disk has the bytes of every object.
 """
 
-import re
+import os
 import time
 
 from .record import new_parser, recording, running
 from cluster import Cluster
-from harness import damage
 from harness.clients import boto
 from harness.workload import KIB, MIB, Workload
 from processes import wait_until
@@ -28,9 +27,14 @@ def main():
             s3 = boto(cluster.s3_urls()[0], cluster.keys, retries=8)
             for bucket in (BUCKET, "load"):
                 s3.create_bucket(Bucket=bucket)
-            marks = {b"<end of %d>" % n for n in range(options.gib * 16)}
-            for mark in marks:
-                s3.put_object(Bucket=BUCKET, Key=mark.hex(), Body=mark.rjust(OBJECT_SIZE, b"x"))
+            noise = os.urandom(OBJECT_SIZE + KIB * options.gib)
+
+            def body(number):
+                return noise[number : number + OBJECT_SIZE]
+
+            numbers = range(options.gib * 1024 * MIB // OBJECT_SIZE)
+            for number in numbers:
+                s3.put_object(Bucket=BUCKET, Key=str(number), Body=body(number))
             with Workload(
                 cluster.s3_urls(), cluster.keys, "load", 1, [5 * KIB], 0, pause=0.1
             ) as load:
@@ -42,11 +46,12 @@ def main():
                     lambda: not cluster.admin("status")["problems"], limit, "repair", pause=1
                 )
                 seconds = time.monotonic() - began
-            cluster.kill("dn2")
-            stored = damage.extents(cluster.data("dn2"))
-            found = {mark for *_, data in stored for mark in re.findall(rb"<end of \d+>", data)}
-            assert found == marks, "`status` reported no problem before the repair was done"
-            record.writes += load.verify()
+            cluster.kill("dn1", "dn3")
+            for number in numbers:
+                found = s3.get_object(Bucket=BUCKET, Key=str(number))["Body"].read()
+                assert found == body(number), f"dn2 has wrong bytes for object {number}"
+            record.writes += len(numbers) + load.total()
+            load.verify()
             record.note(f"A wiped datanode had its {options.gib} GiB again after {seconds:.0f} s.")
 
 

@@ -1,7 +1,8 @@
 """Drill: clients write, copy, delete and abort uploads while processes die and the power fails.
 
 Afterwards, the drill searches the container files of all datanodes. The bytes of each object must
-be on all three, and the bytes of deleted objects and aborted uploads on none. Needs root.
+be on all three, and the bytes of deleted objects and aborted uploads on none. Bytes whose upload
+failed are not checked, because the OM keeps them for a day. Needs root.
 """
 
 import contextlib
@@ -35,7 +36,7 @@ def middle(body):
 
 
 class Client(threading.Thread):
-    """Changes objects. It stops checking a body after a request about it has failed."""
+    """Changes objects, and remembers which keys have each body."""
 
     def __init__(self, cluster):
         super().__init__(daemon=True)
@@ -43,6 +44,8 @@ class Client(threading.Thread):
         self.stopping = threading.Event()
         # Keys that have each body. A body without keys must be freed.
         self.keys = {}
+        # Keys of copies and deletes without a response.
+        self.uncertain = set()
 
     def run(self):
         while not self.stopping.wait(0.1):
@@ -53,28 +56,40 @@ class Client(threading.Thread):
         new = {"Bucket": BUCKET, "Key": os.urandom(8).hex()}
         used = [body for body, keys in self.keys.items() if keys]
         action = random.choice(["put"] * 3 + ["abort"] + ["copy", "delete", "delete"] * bool(used))
-        if action in ("put", "abort"):
-            body = os.urandom(random.choice([70, 140]) * KIB)
-        else:
-            body = random.choice(used)
-        keys = self.keys.pop(body, [])
         if action == "put":
+            body = os.urandom(random.choice([70, 140]) * KIB)
             s3.put_object(**new, Body=body)
-            keys.append(new["Key"])
-        elif action == "copy":
-            s3.copy_object(**new, CopySource=f"{BUCKET}/{keys[0]}")
-            keys.append(new["Key"])
-        elif action == "delete":
-            s3.delete_object(Bucket=BUCKET, Key=keys.pop(0))
-        else:
+            self.keys[body] = [new["Key"]]
+        elif action == "abort":
+            body = os.urandom(140 * KIB)
             new["UploadId"] = s3.create_multipart_upload(**new)["UploadId"]
             s3.upload_part(**new, PartNumber=1, Body=body)
+            self.keys[body] = []
             s3.abort_multipart_upload(**new)
-        self.keys[body] = keys
+        elif action == "copy":
+            keys = self.keys[random.choice(used)]
+            self.uncertain.add(new["Key"])
+            s3.copy_object(**new, CopySource=f"{BUCKET}/{keys[0]}")
+            self.uncertain.remove(new["Key"])
+            keys.append(new["Key"])
+        else:
+            key = self.keys[random.choice(used)].pop(0)
+            self.uncertain.add(key)
+            s3.delete_object(Bucket=BUCKET, Key=key)
+            self.uncertain.remove(key)
+
+    def finish(self, s3):
+        """Stops the client, and removes what its interrupted requests may have left."""
+        self.stopping.set()
+        self.join()
+        for key in self.uncertain:
+            s3.delete_object(Bucket=BUCKET, Key=key)
+        for upload in s3.list_multipart_uploads(Bucket=BUCKET).get("Uploads", []):
+            s3.abort_multipart_upload(Bucket=BUCKET, Key=upload["Key"], UploadId=upload["UploadId"])
 
 
 def cause_faults(cluster, disk, seconds):
-    """Kills one process at a time. Every fifth fault is a power cut. Returns the number of faults."""
+    """Kills one process at a time. Every fifth fault is a power cut. Returns their number."""
     until = time.monotonic() + seconds
     for number in itertools.count(1):
         time.sleep(random.uniform(1, 4))
@@ -120,16 +135,17 @@ def main():
         for name in cluster.names():
             cluster.process(name).env.update(ENVIRONMENT)
         with VirtualDisk(folder / "disk", folder / "data") as disk, running(cluster):
-            boto(cluster.s3_urls()[0], cluster.keys, retries=8).create_bucket(Bucket=BUCKET)
+            s3 = boto(cluster.s3_urls()[0], cluster.keys, retries=8)
+            s3.create_bucket(Bucket=BUCKET)
             client = Client(cluster)
             client.start()
             faults = cause_faults(cluster, disk, options.seconds)
-            client.stopping.set()
-            client.join()
+            client.finish(s3)
             freed, seconds = check(cluster, client.keys, record)
             record.note(
                 f"After {faults} kills and power cuts, all {freed} deleted or aborted bodies had "
-                f"left the disks within {seconds:.0f} s."
+                f"left the disks within {seconds:.0f} s. {len(client.uncertain)} copies and "
+                "deletes had been interrupted."
             )
 
 

@@ -55,16 +55,29 @@ def is_fixed(commit, scenario, seed, entries):
     return any(
         entry["commit"] == commit
         and (
-            entry["command"] == f"one --scenario {scenario} --seed {seed}"
+            entry.get("command") == f"one --scenario {scenario} --seed {seed}"
             or f"{scenario} {seed}" in entry.get("same_cause", [])
         )
         for entry in entries
     )
 
 
-def simulations(sim, entries):
-    summary, coverage, failures = [], [], []
-    for build, scenario in itertools.product([*sim.earlier_builds(), sim], SCENARIOS):
+def earlier_rows(page, builds):
+    """Returns the seeds of other builds from the previous report. Their results may be gone."""
+    rows = re.findall(r"^\| (`\S+`) \| (\w+)" + r" \| (\d+)" * 5 + r" \|$", page, re.MULTILINE)
+    known = {f"`{build.commit}`" for build in builds}
+    return [list(row) for row in rows if row[0] not in known and row[1] in SCENARIOS]
+
+
+def simulations(sim, entries, previous=""):
+    builds = [*sim.earlier_builds(), sim]
+    summary, coverage = earlier_rows(previous, builds), []
+    failures = [
+        f"An earlier report has failed {scenario} seeds at {commit}; its git history lists them."
+        for commit, scenario, _, failed, fixed, *_ in summary
+        if failed != fixed
+    ]
+    for build, scenario in itertools.product(builds, SCENARIOS):
         results = {int(one["name"].split()[1]): one for one in build.starting_with(f"{scenario} ")}
         totals, seeds, fixed = collections.Counter(), collections.Counter(), 0
         for seed, result in sorted(results.items()):
@@ -122,9 +135,10 @@ def findings(entries):
     parts.append(introduction if entries else "None.")
     for number, entry in enumerate(entries, 1):
         folder = f"../trioxide-finding-{number}"
+        run = entry.get("shell") or f"cargo run --release -p sim -- {entry['command']}"
         commands = [
             f"git worktree add --detach {folder} {entry['commit']}",
-            f"(cd {folder} && cargo run --release -p sim -- {entry['command']})",
+            f"(cd {folder} && {run})",
         ]
         fields = ("violation", "cause", "fix")
         parts.append(f"### Finding {number}")
@@ -195,7 +209,7 @@ def porcupine(programs, obstacle):
     return parts + [output(f"`{result['name']}`", result, slice(1)) for result in failed]
 
 
-def render(sim, server, drill_names, porcupine_obstacle=None, findings_file=FINDINGS):
+def render(sim, server, drill_names, porcupine_obstacle=None, previous="", findings_file=FINDINGS):
     entries = read_findings(findings_file)
     builds = [[one.program.name, f"`{one.commit}`", one.build] for one in (sim, server)]
     parts = [
@@ -206,7 +220,7 @@ def render(sim, server, drill_names, porcupine_obstacle=None, findings_file=FIND
             [Simulation](simulation.md) explains the tests and what they leave out."""
         ),
         table(["program", "commit", "start of its SHA-256"], builds),
-        *simulations(sim, entries),
+        *simulations(sim, entries, previous),
         *findings(entries),
         *drills(server, drill_names),
         *porcupine((sim, server), porcupine_obstacle),

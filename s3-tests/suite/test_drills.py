@@ -3,6 +3,7 @@
 `test_cluster.py` and `test_durability.py` run the drills that kill processes or cut the power.
 """
 
+import shutil
 import subprocess
 import sys
 
@@ -60,7 +61,7 @@ def test_a_cluster_under_load_survives_network_partitions(tmp_path):
 @pytest.mark.cluster
 @pytest.mark.timeout(900)
 @pytest.mark.xdist_group("cluster")
-def test_members_with_damaged_logs_and_tables_refuse_to_start_and_join_again(tmp_path, record):
+def test_members_with_damaged_logs_and_tables_exit_and_join_again(tmp_path, record):
     with corruption.started(tmp_path, binary(), record) as drill:
         corruption.damage_members(drill, 2)
 
@@ -129,6 +130,12 @@ def test_prove_resumes_and_lists_failed_seeds(tmp_path):
     finding = {"commit": "abc123", "command": "one --scenario raft --seed 3"}
     text = "\n".join(report.simulations(Results(tmp_path, sim), [finding]))
     assert "| `abc123` | raft | 120 | 1 | 1 |" in text and "FAILED" not in text
+
+    # The report keeps the seeds of a build whose results are gone, and also its failures.
+    shutil.rmtree(results.parent)
+    assert prove("--seeds 1") == 0
+    assert "| `abc123` | raft | 120 | 1 | 0 |" in page.read_text()
+    assert "failed raft seeds at `abc123`" in page.read_text()
 
 
 def test_the_report_has_the_commands_that_repeat_a_finding(tmp_path):
