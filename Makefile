@@ -275,7 +275,7 @@ sim-mutants: sim-program
 
 # `make test` runs the same tests with fewer sequences.
 model = PROPTEST_CASES=$(1) cargo test --locked --workspace $(2) $(3) 2>&1 \
-	| grep --invert-match --extended-regexp '^ *(Running|Finished|running|$$)| 0 passed; 0 failed'; \
+	| grep --invert-match --extended-regexp '^ *(Compiling|Running|Finished|running|$$)| 0 passed; 0 failed'; \
 	echo '$(3): $(1) sequences'
 models:
 	@$(call model,19000,--test random,the_namespace_behaves_like_a_simple_model)

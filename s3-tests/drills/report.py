@@ -27,6 +27,8 @@ def paragraph(text, bullet=""):
 
 
 def block(lines):
+    # Cargo's progress names the directory of the checkout.
+    lines = [line for line in lines if not line.lstrip().startswith("Compiling ")]
     text = "\n".join(["```text", *lines, "```"])
     # Panics name the folder in which this machine keeps the sources of libraries.
     return re.sub(r"/\S*/registry/src/[^/\s]*/?", "", text)
