@@ -9,6 +9,7 @@ import pytest
 
 from cluster import Cluster
 from conftest import keys_of
+from drills.record import running
 from harness import damage
 from harness.clients import boto
 from harness.server import ALICE, binary, http_get, wait_until
@@ -125,10 +126,7 @@ def test_damaged_bytes_affect_only_their_object_on_a_single_server(new_server):
 @pytest.mark.cluster
 @pytest.mark.timeout(600)
 def test_small_objects_need_neither_datanodes_nor_the_same_leader(tmp_path):
-    cluster = Cluster(tmp_path, binary()).create(free_ports=True, scm=1, gateway=1)
-    with contextlib.ExitStack() as cleanup:
-        cleanup.callback(lambda: cluster.kill(*cluster.names()))
-        cluster.start().wait_ready(timeout=180).wait_writable()
+    with running(Cluster(tmp_path, binary()).create(free_ports=True, scm=1, gateway=1)) as cluster:
         s3 = boto(cluster.s3_urls()[0], cluster.keys, retries=8)
         s3.create_bucket(Bucket="bucket")
         leader = cluster.wait_leader("om")
@@ -141,10 +139,7 @@ def test_small_objects_need_neither_datanodes_nor_the_same_leader(tmp_path):
 @pytest.mark.cluster
 @pytest.mark.timeout(600)
 def test_a_leader_with_damaged_bytes_exits_and_another_member_serves_them(tmp_path):
-    cluster = Cluster(tmp_path, binary()).create(free_ports=True, scm=1, gateway=1)
-    with contextlib.ExitStack() as cleanup:
-        cleanup.callback(lambda: cluster.kill(*cluster.names()))
-        cluster.start().wait_ready(timeout=180).wait_writable()
+    with running(Cluster(tmp_path, binary()).create(free_ports=True, scm=1, gateway=1)) as cluster:
         s3 = boto(cluster.s3_urls()[0], cluster.keys, retries=8)
         s3.create_bucket(Bucket="bucket")
         body = put(s3, "small", 1000)
