@@ -15,21 +15,29 @@ use types::Precondition;
 /// client learns only whether to retry.
 pub(crate) fn call_failed<R: Debug>(failure: &CallError<R>) -> S3Error {
     match failure {
-        CallError::NotApplied(NotApplied::Busy) => S3ErrorCode::SlowDown.into(),
-        CallError::NotApplied(why) => {
-            warn!(%why, "internal RPC failed and had no effect");
-            S3ErrorCode::ServiceUnavailable.into()
-        }
-        CallError::Unknown(why) => {
-            warn!(%why, "internal RPC failed; its outcome is unknown");
-            S3ErrorCode::InternalError.into()
-        }
-        // Each operation maps its own rejections. A missing mapping is our fault, not the client's.
-        CallError::Rejected(rejection) => {
-            warn!(?rejection, "unexpected rejection with no S3 error mapping");
-            S3ErrorCode::InternalError.into()
-        }
+        CallError::NotApplied(why) => not_applied(why),
+        CallError::Unknown(why) => unknown_outcome(why),
+        CallError::Rejected(rejection) => unexpected(rejection),
     }
+}
+
+fn not_applied(why: &NotApplied) -> S3Error {
+    if *why == NotApplied::Busy {
+        return S3ErrorCode::SlowDown.into();
+    }
+    warn!(%why, "internal RPC failed and had no effect");
+    S3ErrorCode::ServiceUnavailable.into()
+}
+
+fn unknown_outcome(why: &str) -> S3Error {
+    warn!(%why, "internal RPC failed; its outcome is unknown");
+    S3ErrorCode::InternalError.into()
+}
+
+/// Each operation maps its own rejections. A missing mapping is our fault, not the client's.
+fn unexpected(rejection: &dyn Debug) -> S3Error {
+    warn!(?rejection, "unexpected rejection with no S3 error mapping");
+    S3ErrorCode::InternalError.into()
 }
 
 pub(crate) fn no_such_bucket(bucket: &types::BucketPath) -> S3Error {

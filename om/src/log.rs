@@ -19,11 +19,13 @@ pub(crate) type ReadError<R> = om_core::ApplyError<R>;
 pub(crate) fn call_error<R>(error: ReadError<R>) -> CallError<R> {
     match error {
         ReadError::Rejected(rejected) => CallError::Rejected(rejected),
-        ReadError::Fault(fault) => {
-            tracing::error!(%fault, "cannot read the namespace");
-            CallError::unavailable(fault)
-        }
+        ReadError::Fault(fault) => CallError::NotApplied(unreadable(&fault)),
     }
+}
+
+fn unreadable(fault: &StorageFault) -> NotApplied {
+    tracing::error!(%fault, "cannot read the namespace");
+    NotApplied::Unavailable(fault.to_string())
 }
 
 /// Handle for reading the replicated namespace and proposing changes to it.

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use rpc::{CallError, NotApplied};
+use rpc::{CallError, CallFault, NotApplied};
 use tables::StorageFault;
 use types::{Endpoint, GroupId, MemberId};
 
@@ -67,6 +67,12 @@ pub enum ProposeError {
 }
 
 impl<R> From<ProposeError> for CallError<R> {
+    fn from(error: ProposeError) -> Self {
+        CallFault::from(error).into()
+    }
+}
+
+impl From<ProposeError> for CallFault {
     fn from(error: ProposeError) -> Self {
         match error {
             ProposeError::NotLeader(leader) => Self::NotApplied(NotApplied::NotLeader(leader)),

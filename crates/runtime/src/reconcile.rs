@@ -102,7 +102,8 @@ impl Reconcilers {
                 // A panic in one service must not stop the rest of the process. It is reported, and
                 // delays the next pass like any other failure.
                 let outcome = std::panic::AssertUnwindSafe(service.pass(now)).catch_unwind().await;
-                let rest = shared.note::<S>(now, outcome, &mut failures_in_a_row, pause);
+                let outcome = outcome.map(|outcome| outcome.map(with_json_report));
+                let rest = shared.note(S::NAME, now, outcome, &mut failures_in_a_row, pause);
                 if let Some(rest) = rest {
                     let _ = tokio::time::timeout(rest, shared.wakeup.notified()).await;
                 }
@@ -127,15 +128,21 @@ impl Reconcilers {
     }
 }
 
-type PassOutcome<R> = Result<Result<PassStatus<R>, PassError>, Box<dyn std::any::Any + Send>>;
+type JsonStatus = PassStatus<Option<serde_json::Value>>;
+type PassOutcome = Result<Result<JsonStatus, PassError>, Box<dyn std::any::Any + Send>>;
+
+fn with_json_report(status: PassStatus<impl Serialize>) -> JsonStatus {
+    PassStatus { requeue: status.requeue, report: serde_json::to_value(status.report).ok() }
+}
 
 impl Service {
     /// Records the result of a pass, and returns the pause before the next one. `None` means that
     /// the next pass starts immediately.
-    fn note<S: Reconcile>(
+    fn note(
         &self,
+        service: &str,
         now: Timestamp,
-        outcome: PassOutcome<S::Report>,
+        outcome: PassOutcome,
         failures_in_a_row: &mut u32,
         pause: Duration,
     ) -> Option<Duration> {
@@ -146,20 +153,20 @@ impl Service {
             Ok(Ok(PassStatus { requeue, report })) => {
                 *failures_in_a_row = 0;
                 status.last_error = None;
-                status.last_report = serde_json::to_value(report).ok();
+                status.last_report = report;
                 return (requeue == Requeue::AfterInterval).then_some(pause);
             }
             Ok(Err(PassError::NotLeader)) => {
                 *failures_in_a_row = 0;
-                debug!(service = S::NAME, "skipping pass: not the leader");
+                debug!(service, "skipping pass: not the leader");
                 return Some(pause);
             }
             Ok(Err(error @ PassError::Failed(_))) => {
-                warn!(service = S::NAME, %error, "pass failed");
+                warn!(service, %error, "pass failed");
                 error.to_string()
             }
             Err(_) => {
-                error!(service = S::NAME, "pass panicked");
+                error!(service, "pass panicked");
                 "the pass panicked".to_owned()
             }
         };

@@ -4,6 +4,7 @@ use std::future::Future;
 use std::task::Poll;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -53,7 +54,8 @@ impl Shutdown {
         F: Future + Send + 'static,
         F::Output: Send + 'static,
     {
-        self.tasks.spawn(task)
+        // With the box, tokio's code for a task is compiled once for each type of output.
+        self.tasks.spawn(task.boxed())
     }
 
     /// Spawns a task that is canceled at its next `await` once the shutdown has started.
@@ -62,8 +64,7 @@ impl Shutdown {
         F: Future + Send + 'static,
         F::Output: Send + 'static,
     {
-        let token = self.token.clone();
-        self.tasks.spawn(async move { token.run_until_cancelled(task).await })
+        self.spawn(self.token.clone().run_until_cancelled_owned(task.boxed()))
     }
 
     /// Waits up to `at_most` for all tasks to finish. Returns `false` if some are still running.

@@ -305,6 +305,12 @@ pub(super) fn may_probe(
     Ok(found.map_or(Ok(()), |row| authorizer.allow(read, Target::Object(key, &row))))
 }
 
+/// Reason why a bucket cannot be opened.
+enum NotOpened {
+    NoSuchBucket,
+    Denied(Denied),
+}
+
 impl OmService {
     /// Opens the bucket without authorizing any action. The caller is responsible for
     /// authorization.
@@ -327,13 +333,28 @@ impl OmService {
         by: &'r api::Requester,
         bucket: &BucketPath,
         no_such_bucket: impl FnOnce() -> R,
-        expected_owner: impl FnOnce(&'r api::RequestContext) -> Option<&'r str>,
+        expected_owner: fn(&api::RequestContext) -> Option<&str>,
     ) -> Result<BucketAccess<'r>, ReadError<R>> {
-        let identity = self.shared_identity(tables, by)?;
+        let refusal = |why| match why {
+            NotOpened::NoSuchBucket => no_such_bucket(),
+            NotOpened::Denied(why) => R::denied(why),
+        };
+        let opened = self.try_open(tables, by, bucket, by.context().and_then(expected_owner));
+        opened.map_err(|error| error.map_rejection(refusal))
+    }
+
+    fn try_open<'r>(
+        &self,
+        tables: &dyn ReadTables,
+        by: &'r api::Requester,
+        bucket: &BucketPath,
+        expected_owner: Option<&'r str>,
+    ) -> Result<BucketAccess<'r>, ReadError<NotOpened>> {
+        let identity = self.shared_identity(tables, by);
+        let identity = identity.map_err(|error| error.map_rejection(NotOpened::Denied))?;
         let bucket = self.buckets.get(tables, bucket, |tables| {
-            find_bucket(tables, bucket)?.ok_or_else(|| ReadError::Rejected(no_such_bucket()))
+            find_bucket(tables, bucket)?.ok_or(ReadError::Rejected(NotOpened::NoSuchBucket))
         })?;
-        let expected_owner = by.context().and_then(expected_owner);
         // The request may also identify the expected owner by account number, as in AWS.
         let is_named = |id: &&str| id.len() == 12 && bucket.owner.0 != **id;
         let named = expected_owner
@@ -376,13 +397,13 @@ impl OmService {
             entry.note_refusal(
                 "the bucket owner does not match the expected owner in the request".to_owned(),
             );
-            return Err(denied(Denied::AccessDenied));
+            return Err(ReadError::Rejected(NotOpened::Denied(Denied::AccessDenied)));
         }
         if !entry.authz().is_paid_for() {
             entry.note_refusal(
                 "this is a Requester Pays bucket, but the request does not agree to pay".to_owned(),
             );
-            return Err(denied(Denied::AccessDenied));
+            return Err(ReadError::Rejected(NotOpened::Denied(Denied::AccessDenied)));
         }
         Ok(entry)
     }

@@ -189,19 +189,18 @@ impl OmService {
         tables: &dyn ReadTables,
         by: &api::Requester,
     ) -> Result<Identity, ReadError<R>> {
-        self.shared_identity(tables, by).map(Arc::unwrap_or_clone)
+        self.shared_identity(tables, by).map(Arc::unwrap_or_clone).map_err(unauthorized)
     }
 
     /// Like [`Self::identity`], but does not copy a cached identity.
-    pub(super) fn shared_identity<R: Refusal>(
+    pub(super) fn shared_identity(
         &self,
         tables: &dyn ReadTables,
         by: &api::Requester,
-    ) -> Result<Arc<Identity>, ReadError<R>> {
+    ) -> Result<Arc<Identity>, ReadError<Denied>> {
         let now = self.clock.now();
-        let load = |tables: &dyn ReadTables| {
-            identify(tables, &by.into_core(), now, &self.policy_cache).map_err(unauthorized)
-        };
+        let load =
+            |tables: &dyn ReadTables| identify(tables, &by.into_core(), now, &self.policy_cache);
         let api::Requester::Signed { access_key, secret_version, .. } = by else {
             return load(tables).map(Arc::new);
         };
