@@ -155,9 +155,20 @@ impl Incoming {
     }
 
     /// Writes the rest of the block, syncs the file, and stores the block's row.
-    pub(crate) async fn finish(mut self) -> Result<(BlockWritten, Accepted), DiskError> {
-        let spawned =
-            tokio::task::spawn_blocking(move || self.complete().map(|sums| (self, sums))).await;
+    pub(crate) async fn finish(self) -> Result<(BlockWritten, Accepted), DiskError> {
+        self.finish_with(Vec::new()).await
+    }
+
+    /// Writes the last pieces and finishes the block.
+    pub(crate) async fn finish_with(
+        mut self,
+        pieces: Vec<Bytes>,
+    ) -> Result<(BlockWritten, Accepted), DiskError> {
+        let spawned = tokio::task::spawn_blocking(move || {
+            self.write(pieces)?;
+            self.complete().map(|sums| (self, sums))
+        })
+        .await;
         let (incoming, checksums) =
             spawned.unwrap_or_else(|error| Err(DiskError::Failed(error.to_string())))?;
         incoming.container.sync().await?;

@@ -1,14 +1,14 @@
 //! Receives a large block's data before the block is committed.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use datanode_api::{BlockWritten, ByteStream, WriteBlock, WriteRejected};
 use datanode_core::record::ContainerState;
 use datanode_core::rows::BlockState;
+use futures_util::StreamExt;
 use futures_util::stream::Fuse;
-use futures_util::{FutureExt, StreamExt};
 use rpc::{CallContext, CallError, NotApplied};
 use scm_api::token::{Access, Target};
 use tokio::time::Instant;
@@ -18,8 +18,10 @@ use crate::container::{Accepted, Container, Incoming};
 use crate::disk::{DiskError, Need};
 use crate::shared::Inner;
 
-/// Size of each file write, in bytes.
-const SLICE: usize = 1 << 20;
+/// Number of bytes that are collected for one file write. Each write wakes a thread.
+const SLICE: usize = 512 << 10;
+/// Maximum time that received bytes wait for more. The sender may need their memory to send more.
+const LINGER: Duration = Duration::from_millis(5);
 
 pub(crate) async fn run(
     datanode: &Arc<Inner>,
@@ -38,15 +40,19 @@ pub(crate) async fn run(
     };
     pipeline
         .disk
-        .check_space(SLICE as u64)
+        .check_space(2 * SLICE as u64)
         .map_err(|error| not_done(error, WriteRejected::DiskFull))?;
-    let store = Arc::clone(&datanode.store);
     let block = request.block;
-    let created = tokio::task::spawn_blocking(move || {
-        store.get_or_create(&pipeline.disk, Need::Data, block.container, request.pipeline)
-    })
-    .await;
-    let container = created.unwrap_or_else(|error| Err(DiskError::Failed(error.to_string())));
+    let container = match datanode.store.get(block.container) {
+        Some(container) => Ok(container),
+        None => {
+            let store = Arc::clone(&datanode.store);
+            let created = tokio::task::spawn_blocking(move || {
+                store.get_or_create(&pipeline.disk, Need::Data, block.container, request.pipeline)
+            });
+            created.await.unwrap_or_else(|error| Err(DiskError::Failed(error.to_string())))
+        }
+    };
     let container = container.map_err(|error| not_done(error, WriteRejected::DiskFull))?;
     check_wanted(&container, &request)?;
     let incoming = Incoming::begin(&container, block.local, token.max_length);
@@ -94,73 +100,58 @@ fn check_wanted(
 /// Incoming block stream, with a length limit and timeouts.
 struct Source {
     data: Fuse<ByteStream>,
-    idle: std::time::Duration,
+    idle: Duration,
     deadline: Instant,
     max: u64,
     taken: u64,
 }
 
 impl Source {
-    /// Waits for bytes, and returns those that have arrived, up to about one slice. Returns an
-    /// empty list at the end of the stream.
+    /// Collects about one slice, or fewer bytes if the sender is slow or the stream ends.
     async fn gather(&mut self) -> Result<Vec<Bytes>, WriteRejected> {
         let mut pieces = Vec::new();
-        let mut length = 0;
-        while length < SLICE {
-            let next = if pieces.is_empty() {
-                let until = (Instant::now() + self.idle).min(self.deadline);
-                tokio::time::timeout_at(until, self.data.next())
-                    .await
-                    .map_err(|_| WriteRejected::Incomplete)?
-            } else {
-                match self.data.next().now_or_never() {
-                    Some(next) => next,
-                    None => break,
-                }
-            };
-            match next {
-                Some(Ok(piece)) if piece.is_empty() => {}
-                Some(Ok(piece)) => {
-                    length += piece.len();
-                    self.taken += piece.len() as u64;
-                    if self.taken > self.max {
-                        return Err(WriteRejected::TooLong);
-                    }
-                    pieces.push(piece);
-                }
-                Some(Err(_)) => return Err(WriteRejected::Incomplete),
-                None => break,
-            }
-        }
+        let full = self.taken + SLICE as u64;
+        let until = (Instant::now() + self.idle).min(self.deadline);
+        let first = tokio::time::timeout_at(until, self.take(&mut pieces, self.taken + 1)).await;
+        first.map_err(|_| WriteRejected::Incomplete)??;
+        tokio::time::timeout(LINGER, self.take(&mut pieces, full)).await.unwrap_or(Ok(()))?;
         Ok(pieces)
+    }
+
+    /// Adds pieces until the block has `length` bytes or ends. Cancel safe.
+    async fn take(&mut self, pieces: &mut Vec<Bytes>, length: u64) -> Result<(), WriteRejected> {
+        while self.taken < length
+            && let Some(piece) = self.data.next().await
+        {
+            let piece = piece.map_err(|_| WriteRejected::Incomplete)?;
+            self.taken += piece.len() as u64;
+            if self.taken > self.max {
+                return Err(WriteRejected::TooLong);
+            }
+            pieces.extend((!piece.is_empty()).then_some(piece));
+        }
+        Ok(())
     }
 }
 
 /// Writes each slice while the next one is received.
 async fn receive(
-    incoming: Incoming,
+    mut incoming: Incoming,
     mut source: Source,
 ) -> Result<BlockWritten, CallError<WriteRejected>> {
-    let mut incoming = Some(incoming);
-    let mut gathered: VecDeque<Vec<Bytes>> = VecDeque::new();
-    gathered.push_back(source.gather().await.map_err(CallError::Rejected)?);
-    while let Some(pieces) = gathered.pop_front().filter(|pieces| !pieces.is_empty()) {
-        let Some(mut writing) = incoming.take() else { break };
-        let write = tokio::task::spawn_blocking(move || writing.write(pieces).map(|()| writing));
+    let mut pieces = source.gather().await.map_err(CallError::Rejected)?;
+    while !source.data.is_done() {
+        let write = tokio::task::spawn_blocking(move || incoming.write(pieces).map(|()| incoming));
         let next = source.gather().await;
         let written = write.await.unwrap_or_else(|error| Err(DiskError::Failed(error.to_string())));
-        incoming = Some(written.map_err(|error| not_done(error, WriteRejected::DiskFull))?);
-        gathered.push_back(next.map_err(CallError::Rejected)?);
+        incoming = written.map_err(|error| not_done(error, WriteRejected::DiskFull))?;
+        pieces = next.map_err(CallError::Rejected)?;
     }
-    let Some(incoming) = incoming else {
-        return Err(CallError::Unknown("the write ended unexpectedly".to_owned()));
-    };
-    metrics::counter!("datanode_written_bytes_total").increment(incoming.length());
+    metrics::counter!("datanode_written_bytes_total").increment(source.taken);
     // If this fails, the write has definitely not been applied: the bytes on the disk do not form a
     // block.
-    let finished =
-        incoming.finish().await.map_err(|error| not_done(error, WriteRejected::DiskFull))?;
-    match finished {
+    let finished = incoming.finish_with(pieces).await;
+    match finished.map_err(|error| not_done(error, WriteRejected::DiskFull))? {
         (written, Accepted::Written | Accepted::Stored) => Ok(written),
         (_, Accepted::Unwanted) => Err(CallError::Rejected(WriteRejected::Exists)),
     }
