@@ -21,6 +21,7 @@ use crate::config::Config;
 use crate::iam::IamEndpoint;
 use crate::memory::{MemoryPool, MemoryReservation, MemoryUser, upload_needs};
 use crate::owner_cache::OwnerCache;
+use crate::parallel_md5::SpareCores;
 use crate::rejections::no_such_bucket;
 use crate::request_body::RequestBody;
 use crate::upload_cache::UploadCache;
@@ -44,6 +45,7 @@ pub(crate) struct Shared {
     pub(crate) memory: Arc<MemoryPool>,
     /// Memory for responses.
     pub(crate) response_memory: Arc<MemoryPool>,
+    pub(crate) spare_cores: SpareCores,
     pub(crate) uploads: UploadCache,
     pub(crate) owners: OwnerCache,
     pub(crate) audit: Arc<dyn AuditSink>,

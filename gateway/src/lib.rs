@@ -37,6 +37,7 @@ mod operation;
 mod ops;
 mod owner_cache;
 mod ozone;
+mod parallel_md5;
 mod rejections;
 mod reply;
 mod request_body;

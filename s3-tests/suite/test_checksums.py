@@ -2,6 +2,7 @@
 write."""
 
 import base64
+import hashlib
 import os
 
 import pytest
@@ -67,6 +68,21 @@ def test_a_wrong_checksum_prevents_the_write(s3, send, bucket, name):
 def test_an_invalid_checksum_is_refused(s3, send, bucket, headers, code):
     assert_error(send(Request("PUT", path_of(bucket, "k"), headers=headers, body=BODY)), 400, code)
     assert absent(s3, bucket, "k")
+
+
+@pytest.mark.parametrize("length", [4 << 20, (5 << 20) + 77])
+def test_the_md5_of_a_large_body_is_checked_although_another_thread_calculates_it(
+    s3, send, bucket, length
+):
+    body = os.urandom(length)
+
+    def put(md5):
+        return send(Request("PUT", path_of(bucket, "k"), headers=[("content-md5", md5)], body=body))
+
+    assert_error(put(content_md5(body[:-1])), 400, "BadDigest")
+    assert absent(s3, bucket, "k")
+    assert put(content_md5(body)).status == 200
+    assert s3.head_object(Bucket=bucket, Key="k")["ETag"] == f'"{hashlib.md5(body).hexdigest()}"'
 
 
 def test_a_right_md5_is_accepted(send, bucket):

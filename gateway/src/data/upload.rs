@@ -320,11 +320,18 @@ pub(crate) async fn receive(
     mut decoder: BodyDecoder,
     sink: &mut BlockSink,
 ) -> Result<(BodySummary, Vec<CommittedBlock>), S3Error> {
+    let mut md5 = sink.shared.spare_cores.take_md5(&mut decoder, body.length().unwrap_or_default());
     while let Some(bytes) = body.next().await? {
         decoder.push(bytes);
         while let Some(data) = decoder.pull()? {
+            if let Some(md5) = &mut md5 {
+                md5.update(data.clone()).await?;
+            }
             sink.write(data).await?;
         }
+    }
+    if let Some(md5) = md5 {
+        md5.finish(&mut decoder).await?;
     }
     // Validate the body before the last block is committed, so that an invalid body causes no more
     // work for the datanodes.

@@ -31,6 +31,7 @@ pub struct BodyDecoder {
     length: u64,
     limit: u64,
     md5: Option<Md5Hasher>,
+    is_md5_taken: bool,
     /// Hash of the whole body, if the signature covers it.
     sha256: Option<Context>,
     checksum: Option<ChecksumHasher>,
@@ -86,6 +87,7 @@ impl BodyDecoder {
             length: 0,
             limit,
             md5: wants_md5.then(Md5Hasher::default),
+            is_md5_taken: false,
             sha256: signed_hash.then(|| Context::new(&SHA256)),
             checksum: separate.map(ChecksumHasher::new),
             stored: plan.stored.filter(|stored| Some(*stored) != checksum).map(ChecksumHasher::new),
@@ -128,6 +130,19 @@ impl BodyDecoder {
         Ok(Some(data))
     }
 
+    /// Leaves the MD5 to the caller, who must hash all data from [`Self::pull`] and then call
+    /// [`Self::return_md5`]. Returns `None` if the body needs no MD5.
+    pub fn take_md5(&mut self) -> Option<Md5Hasher> {
+        self.is_md5_taken |= self.md5.is_some();
+        self.md5.take()
+    }
+
+    /// Takes back the hasher from [`Self::take_md5`].
+    pub fn return_md5(&mut self, md5: Md5Hasher) {
+        self.is_md5_taken = false;
+        self.md5 = Some(md5);
+    }
+
     /// Checks that the body was complete, and compares its length and hashes with those that the
     /// client sent.
     pub fn finish(self) -> Result<BodySummary, S3Error> {
@@ -138,6 +153,8 @@ impl BodyDecoder {
         if self.plan.length.is_some_and(|length| length != self.length) {
             return Err(S3ErrorCode::IncompleteBody.into());
         }
+        // Without its hasher, the decoder would accept any `Content-MD5`.
+        assert!(!self.is_md5_taken, "the MD5 must be returned before the body is checked");
         let md5 = self.md5.map(Md5Hasher::finish);
         if let (Some(expected), Some(found)) = (self.plan.content_md5, md5)
             && expected != found
