@@ -11,6 +11,7 @@ use datanode_api::{
     ExportContainer, ExportRejected, PutBlock, PutRejected, ReadBlock, ReadChecksums, ReadRejected,
     WriteBlock, WriteRejected,
 };
+use futures_util::future::BoxFuture;
 use raft_node::RaftHost;
 use rpc::{CallContext, CallError, NotApplied};
 use runtime::{Clock, Entropy, Reconcile, Reconcilers, Shutdown};
@@ -56,7 +57,15 @@ const CATCH_UP: Duration = Duration::from_secs(30);
 impl Datanode {
     /// Opens the disks, starts the pipelines that are recorded on them, and starts sending
     /// heartbeats. The SCM does not have to be reachable yet.
-    pub async fn start(config: Config, parts: Parts) -> Result<Arc<Self>, StartError> {
+    pub fn start(
+        config: Config,
+        parts: Parts,
+    ) -> BoxFuture<'static, Result<Arc<Self>, StartError>> {
+        // The box makes this package compile the future, instead of the caller's.
+        Box::pin(Self::open(config, parts))
+    }
+
+    async fn open(config: Config, parts: Parts) -> Result<Arc<Self>, StartError> {
         config.validate()?;
         let Parts { raft, scm, peers, clock, entropy, shutdown } = parts;
         let (opening, random) = (config.clone(), Arc::clone(&entropy));

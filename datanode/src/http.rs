@@ -16,6 +16,7 @@ use datanode_api::{
     BlockAccess, ByteStream, ChunkChecksums, ContainerAccess, ExportContainer, MAX_INLINE_BLOCK,
     PutBlock, PutContent, PutRejected, ReadBlock, ReadChecksums, WriteBlock,
 };
+use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, TryStreamExt};
 use http::{HeaderValue, Request, Response, StatusCode, header};
 use http_body::Frame;
@@ -52,6 +53,18 @@ impl Accept for PlainAccept {
     }
 }
 
+/// Accepts connections with the cluster's mutual TLS.
+#[derive(Debug)]
+pub struct TlsAccept(pub pki::Tls);
+
+#[async_trait]
+impl Accept for TlsAccept {
+    async fn accept(&self, stream: TcpStream) -> io::Result<(BoxedIo, Peer)> {
+        let (stream, peer) = self.0.accept_data(stream).await.map_err(io::Error::other)?;
+        Ok((Box::new(stream), Peer::Node { role: peer.role, name: peer.name.to_string() }))
+    }
+}
+
 type Body = UnsyncBoxBody<Bytes, io::Error>;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -67,7 +80,17 @@ const MAX_PUT_BODY: usize = if MAX_INLINE_BLOCK > 1 << 20 { MAX_INLINE_BLOCK } e
 const DRAIN: Duration = Duration::from_secs(10);
 
 /// Serves blocks until shutdown.
-pub async fn serve(
+pub fn serve(
+    datanode: Arc<Datanode>,
+    listener: TcpListener,
+    accept: Arc<dyn Accept>,
+    shutdown: runtime::Shutdown,
+) -> BoxFuture<'static, ()> {
+    // The box makes this package compile the future, instead of the caller's.
+    Box::pin(accept_connections(datanode, listener, accept, shutdown))
+}
+
+async fn accept_connections(
     datanode: Arc<Datanode>,
     listener: TcpListener,
     accept: Arc<dyn Accept>,

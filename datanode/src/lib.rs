@@ -26,7 +26,7 @@ pub use disk::{
     IdentityError, MissingDisk, Rebuilt, StartError, disk_capacity, has_owner, prepare_disk,
     rebuild_index,
 };
-pub use http::{Accept, PlainAccept, serve, serve_connection};
+pub use http::{Accept, PlainAccept, TlsAccept, serve, serve_connection};
 pub use shared::Peers;
 
 /// Name of the service that fetches missing blocks.

@@ -37,7 +37,7 @@ mod service;
 mod text_cache;
 
 pub use config::{Config, ConfigError, MasterKey};
-pub use machine::{OmCore, OmMachine, open_machine};
+pub use machine::{OmCore, OmMachine, open_machine, state_machine};
 pub use notifications::{BadDestination, Destination};
 pub use oidc::OidcConfig;
 pub use service::{OmService, ServiceDirectory, StartError};

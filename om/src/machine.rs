@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use om_core::Command;
 use om_core::changes::EntryChanges;
-use raft_node::{Core, OpenError, TableMachine, TableOptions};
+use raft_node::{Core, OpenError, StateMachine, TableMachine, TableOptions};
 use tables::{ReadTables, StorageFault, Table, WriteTables};
 use types::LogIndex;
 
@@ -75,4 +75,10 @@ pub fn open_machine(dir: &Path, options: TableOptions) -> Result<Arc<OmMachine>,
     let fault = |source| OpenError::Io { what: "making", path: dir.to_owned(), source };
     DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(fault)?;
     TableMachine::open(&dir.join("namespace.redb"), OmCore::default(), options)
+}
+
+/// Returns the tables as the state machine of a Raft group. The conversion is here, so that the
+/// code that applies commands is compiled with the settings of this package.
+pub fn state_machine(tables: &Arc<OmMachine>) -> Arc<dyn StateMachine> {
+    tables.clone()
 }

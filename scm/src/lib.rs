@@ -30,5 +30,5 @@ mod wakeups;
 pub use authority::{AuthorityParts, SealError, StoredAuthorityError, stored_authority};
 pub use config::{Config, ConfigError, TokenKeySettings};
 pub use forwarding::Forwarding;
-pub use log::ScmCore;
+pub use log::{ScmCore, state_machine};
 pub use service::{Parts, ScmService, StartError};

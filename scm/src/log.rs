@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use raft_node::{Core, Group, ProposeError, TableMachine};
+use raft_node::{Core, Group, ProposeError, StateMachine, TableMachine};
 use rpc::CallError;
 use runtime::{Entropy, PassError};
 use scm_core::commands::{Change, Command};
@@ -47,6 +47,12 @@ impl Core for ScmCore {
     ) -> Result<(), StorageFault> {
         scm_core::invariants::check_all(tables, found)
     }
+}
+
+/// Returns the tables as the state machine of a Raft group. The conversion is here, so that the
+/// code that applies commands is compiled with the settings of this package.
+pub fn state_machine(tables: &Arc<TableMachine<ScmCore>>) -> Arc<dyn StateMachine> {
+    tables.clone()
 }
 
 /// Commit timeout for background commands. After a timeout, the next pass retries.

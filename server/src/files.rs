@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
-pub(crate) use server_config::{private_folder, read_secret, write_durably};
+pub(crate) use runtime::{private_folder, read_secret, write_durably};
 
 /// Reads a 32-byte secret, generating it on first start.
 pub(crate) fn secret(path: &Path, entropy: &dyn runtime::Entropy) -> io::Result<[u8; 32]> {

@@ -4,6 +4,9 @@
 //! `api` packages. Only this package depends on all roles. `trioxide server` runs all roles in one
 //! process; `trioxide om|scm|datanode|gateway` runs one role of a cluster. Both use the same
 //! constructors.
+//!
+//! `make run` compiles this package without optimization. Code that runs for every request belongs
+//! in another package. See "Build time" in `docs/performance.md`.
 
 mod admin;
 mod bootstrap;
@@ -16,7 +19,6 @@ mod process;
 mod repair;
 mod role_settings;
 mod single;
-mod telemetry;
 mod tls;
 mod welcome;
 
@@ -27,9 +29,6 @@ use runtime::{Entropy, SystemEntropy};
 use server_cli::args::{Cli, Command, RoleArgs, ServerArgs};
 use server_cli::{fs, minio, selftest};
 use server_config::{Config, LoadError};
-
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     let arguments = minio::normalize(std::env::args_os());

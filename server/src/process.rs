@@ -10,12 +10,11 @@ use std::time::Duration;
 use metrics_exporter_prometheus::PrometheusHandle;
 use raft_node::RaftHost;
 use runtime::{Clock, Entropy, Shutdown, SystemClock, SystemEntropy};
-use server_config::Config;
+use server_config::{Config, LogFormat};
+use server_process::telemetry;
 use tokio::signal::unix::SignalKind;
 use tokio::sync::watch;
 use tracing::{error, info, warn};
-
-use crate::telemetry;
 
 /// Components that every role needs.
 #[derive(Clone)]
@@ -59,7 +58,11 @@ where
     F: FnOnce(Config, Parts) -> Fut,
     Fut: Future<Output = Result<(), Failed>> + Send + 'static,
 {
-    let metrics = match telemetry::start(&config.log) {
+    let format = match config.log.format {
+        LogFormat::Text => telemetry::LogFormat::Text,
+        LogFormat::Json => telemetry::LogFormat::Json,
+    };
+    let metrics = match telemetry::start(config.log.level.as_deref(), format) {
         Ok(metrics) => metrics,
         Err(error) => {
             eprintln!("trioxide: {error}");

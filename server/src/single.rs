@@ -68,8 +68,7 @@ pub(crate) async fn run(config: Config, parts: Parts) -> Result<(), Failed> {
     faults.watch(&host);
 
     let scm_machine = compose::open_scm_machine(&data.join("scm"), &memory)?;
-    let scm_group =
-        lone_group(&host, SCM_GROUP, Arc::clone(&scm_machine) as Arc<dyn StateMachine>).await?;
+    let scm_group = lone_group(&host, SCM_GROUP, scm::state_machine(&scm_machine)).await?;
     roles.spawn_until(group_metrics::watch("scm", scm_group.clone(), 1));
     let parts = scm::Parts {
         group: scm_group,
@@ -95,8 +94,7 @@ pub(crate) async fn run(config: Config, parts: Parts) -> Result<(), Failed> {
     let datanode = datanode::Datanode::start(datanode_config, parts).await?;
 
     let om_machine = om::open_machine(&data.join("om"), memory.om_tables.clone())?;
-    let om_group =
-        lone_group(&host, OM_GROUP, Arc::clone(&om_machine) as Arc<dyn StateMachine>).await?;
+    let om_group = lone_group(&host, OM_GROUP, om::state_machine(&om_machine)).await?;
     let om = om::OmService::start(
         compose::om_config(&config, Replication::One, seal)?,
         om_group.clone(),

@@ -5,6 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures_util::future::BoxFuture;
 use openraft::Config;
 use parking_lot::RwLock;
 use rpc::Service;
@@ -90,7 +91,17 @@ impl RaftHost {
 
     /// Starts this process's member of a group. `me` must be the member id for which its log was
     /// created.
-    pub async fn start_group(
+    pub fn start_group(
+        &self,
+        group: GroupId,
+        me: MemberId,
+        machine: Arc<dyn StateMachine>,
+    ) -> BoxFuture<'_, Result<Group, OpenError>> {
+        // The box makes this package compile the future, instead of the caller's.
+        Box::pin(self.open_group(group, me, machine))
+    }
+
+    async fn open_group(
         &self,
         group: GroupId,
         me: MemberId,

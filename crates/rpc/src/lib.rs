@@ -15,6 +15,7 @@
 mod call;
 mod connect;
 mod connection;
+mod late;
 mod leader;
 mod liveness;
 mod pool;
@@ -26,6 +27,7 @@ mod wire;
 pub use async_trait::async_trait;
 pub use call::{CallContext, CallError, CallFault, Never, NotApplied, Peer};
 pub use connect::Connect;
+pub use late::LateService;
 pub use leader::{LeaderCaller, RETRY_WITHIN};
 pub use pki::PeerRole;
 pub use pool::{Pool, PoolOptions, RolePool};

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 use pki::{Accepted, NodeId, Protocol, Tls, enroll};
 use runtime::Shutdown;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
@@ -99,7 +100,22 @@ impl fmt::Debug for Services {
 }
 
 /// Serves until shutdown, then drains in-flight requests.
-pub async fn serve(listener: TcpListener, tls: Tls, services: Services, shutdown: Shutdown) {
+pub fn serve(
+    listener: TcpListener,
+    tls: Tls,
+    services: Services,
+    shutdown: Shutdown,
+) -> BoxFuture<'static, ()> {
+    // The box makes this package compile the future, instead of the caller's.
+    Box::pin(accept_connections(listener, tls, services, shutdown))
+}
+
+async fn accept_connections(
+    listener: TcpListener,
+    tls: Tls,
+    services: Services,
+    shutdown: Shutdown,
+) {
     let services = Arc::new(services);
     let slots = Arc::new(Semaphore::new(services.limits.connections));
     let connections = shutdown.child();

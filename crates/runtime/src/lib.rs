@@ -1,5 +1,5 @@
-//! Infrastructure for every process: clocks, random numbers, metrics, shutdown and background
-//! services.
+//! Infrastructure for every process: clocks, random numbers, metrics, private files, shutdown and
+//! background services.
 //!
 //! Core packages do not depend on this crate. Its components are injected into each role, so that
 //! simulations can substitute their own.
@@ -10,6 +10,7 @@ mod entropy;
 mod latest;
 mod mounts;
 mod page_cache;
+mod private_files;
 mod reconcile;
 mod shutdown;
 
@@ -19,5 +20,6 @@ pub use entropy::{Entropy, SeededEntropy, SystemEntropy};
 pub use latest::RecentRequests;
 pub use mounts::{Mount, find_mount, missing_mount};
 pub use page_cache::drop_cached_pages;
+pub use private_files::{private_folder, read_secret, write_durably};
 pub use reconcile::{PassError, PassStatus, Reconcile, ReconcileStatus, Reconcilers, Requeue};
 pub use shutdown::{Shutdown, wait_for_signal};

@@ -84,8 +84,9 @@ const EDGES: &[(&str, &[&str])] = &[
             "datanode-api",
         ],
     ),
-    ("server-membership", &["types", "runtime", "rpc", "raft-node", "server-config"]),
-    ("server-config", &["types", "raft-node", "om-api"]),
+    ("server-membership", &["types", "runtime", "rpc", "raft-node"]),
+    ("server-process", &[]),
+    ("server-config", &["types", "runtime", "raft-node", "om-api"]),
     (
         "server-cli",
         &[
@@ -123,6 +124,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "server-config",
             "server-cli",
             "server-membership",
+            "server-process",
         ],
     ),
     (

@@ -23,7 +23,7 @@ pub use access::{
 };
 pub use client::{BlockClient, ClientConfig};
 pub use copy::{CopyRecord, NotACopy};
-pub use http::{Dial, HttpBlocks, PlainTcp};
+pub use http::{Dial, HttpBlocks, PlainTcp, TlsDial};
 pub use reader::{ObjectReader, Piece, ReadFailed};
 pub use sums::{ChunkSummer, chunk_checksum};
 pub use writer::{BlockFailed, BlockFailure, BlockWriter, Replay};

@@ -390,14 +390,12 @@ impl BlockWriter {
     }
 
     async fn write(&mut self, data: Bytes) -> Result<(), ClientError> {
-        let segments = data.chunks(BYTES_PER_CHECKSUM as usize);
-        let sums: Vec<u32> = segments.map(crc_fast::crc32_iscsi).collect();
         let chunk = ChunkInfo {
             name: format!("chunk_{}", self.chunks.len()),
             offset: self.end,
             length: data.len() as u64,
             metadata: Vec::<KeyValue>::new(),
-            checksums: chunks::crc32c_data(BYTES_PER_CHECKSUM, &sums),
+            checksums: chunks::crc32c_of(&data, BYTES_PER_CHECKSUM),
         };
         let write = WriteChunk {
             block: block_id(&self.location.block),

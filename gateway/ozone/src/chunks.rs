@@ -39,6 +39,13 @@ pub fn verify(data: &[u8], checksums: &ChecksumData) -> Result<(), ChecksumError
     if is_right { Ok(()) } else { Err(ChecksumError::Mismatch) }
 }
 
+/// Calculates the CRC32C checksums of a chunk.
+pub fn crc32c_of(data: &[u8], bytes_per_checksum: u32) -> ChecksumData {
+    let sums: Vec<u32> =
+        data.chunks(bytes_per_checksum as usize).map(crc_fast::crc32_iscsi).collect();
+    crc32c_data(bytes_per_checksum, &sums)
+}
+
 /// Returns the CRC32C checksums of a chunk as a protobuf message.
 pub fn crc32c_data(bytes_per_checksum: u32, checksums: &[u32]) -> ChecksumData {
     let to_bytes = |sum: &u32| Bytes::copy_from_slice(&sum.to_be_bytes());

@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use om_api::{
     AccessKeyId, DisplayUser, EnsureIdentities, EnsureUser, KeyPair, KmsKeyId, SecretKey, UserId,
 };
+use runtime::read_secret;
 use types::{BucketAddress, VolumeName};
 
 use super::{Config, PublicAccess, User, identities};
-use crate::read_secret;
 
 /// Account id of a new cluster's administrator.
 pub const ROOT: &str = "root";

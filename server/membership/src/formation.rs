@@ -250,7 +250,7 @@ impl GroupFormation {
     /// Persists the membership before returning, because an id must be durable before it is used.
     fn store(&self, state: &mut State, membership: Membership) -> Result<(), FormationError> {
         let fail = |source| FormationError::File { path: self.path.clone(), source };
-        server_config::write_durably(&self.path, &encode(&membership)).map_err(fail)?;
+        runtime::write_durably(&self.path, &encode(&membership)).map_err(fail)?;
         state.membership = Some(membership);
         Ok(())
     }

@@ -5,22 +5,21 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
 use datanode_api::Dial;
 use datanode_api::http::BoxedIo;
 use gateway::Gateway;
 use hmac::{Hmac, KeyInit, Mac};
 use om_api::Om;
-use pki::{JoinToken, PeerRole, Protocol, Tls};
+use pki::{JoinToken, PeerRole};
 use raft_node::{Group, HostConfig, TableMachine};
-use rpc::{CallContext, CallError, CallFault, NotApplied, Peer, Reply, Service};
+use rpc::{CallContext, CallError};
 use runtime::{Entropy, Shutdown};
 use server_config::{AccessLogNames, BucketLayout, ClassReplication, Config, NotificationSection};
 use sha2::Sha256;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use types::{Endpoint, GroupId, Replication, RequestId};
 
 use super::formation::Roster;
@@ -408,42 +407,6 @@ pub(crate) fn secrets_key(token: &JoinToken) -> [u8; 32] {
     mac.finalize().into_bytes().into()
 }
 
-/// Placeholder for a service that starts after its listener.
-pub(crate) struct LateService {
-    id: u8,
-    service: OnceLock<Arc<dyn Service>>,
-}
-
-impl LateService {
-    pub(crate) fn new(id: u8) -> Self {
-        Self { id, service: OnceLock::new() }
-    }
-
-    pub(crate) fn begin(&self, service: Arc<dyn Service>) {
-        assert_eq!(self.id, service.id(), "the service id must match its placeholder");
-        let _ = self.service.set(service);
-    }
-}
-
-#[rpc::async_trait]
-impl Service for LateService {
-    fn id(&self) -> u8 {
-        self.id
-    }
-
-    async fn handle(
-        &self,
-        method: u8,
-        cx: CallContext,
-        request: Bytes,
-    ) -> Result<Reply, CallFault> {
-        match self.service.get() {
-            Some(service) => service.handle(method, cx, request).await,
-            None => Err(CallFault::NotApplied(NotApplied::Unavailable("starting".to_owned()))),
-        }
-    }
-}
-
 pub(crate) async fn until_leading(group: &Group, at_most: Duration) -> Result<(), Failed> {
     let mut leadership = group.leadership();
     match tokio::time::timeout(at_most, leadership.wait_for(|now| now.is_me)).await {
@@ -552,26 +515,6 @@ impl Stages {
     }
 }
 
-/// Connects to another datanode's data listener.
-pub(crate) struct TlsDial(Tls);
-
-impl TlsDial {
-    pub(crate) fn new(tls: Tls) -> Self {
-        Self(tls)
-    }
-}
-
-#[rpc::async_trait]
-impl Dial for TlsDial {
-    async fn dial(&self, endpoint: &Endpoint) -> io::Result<BoxedIo> {
-        let tcp = TcpStream::connect(&endpoint.0).await?;
-        tcp.set_nodelay(true)?;
-        let connected = self.0.connect(tcp, Protocol::Data, Some(PeerRole::Datanode)).await;
-        let (stream, _) = connected.map_err(io::Error::other)?;
-        Ok(Box::new(stream))
-    }
-}
-
 /// Refuses every connection. Used by a process without peers.
 pub(crate) struct NoDial;
 
@@ -579,17 +522,5 @@ pub(crate) struct NoDial;
 impl Dial for NoDial {
     async fn dial(&self, endpoint: &Endpoint) -> io::Result<BoxedIo> {
         Err(io::Error::other(format!("{endpoint}: this process has no peers")))
-    }
-}
-
-/// Authenticates peers on the data listener.
-pub(crate) struct TlsAccept(pub(crate) Tls);
-
-#[rpc::async_trait]
-impl datanode::Accept for TlsAccept {
-    async fn accept(&self, stream: TcpStream) -> io::Result<(BoxedIo, Peer)> {
-        stream.set_nodelay(true)?;
-        let (stream, peer) = self.0.accept_data(stream).await.map_err(io::Error::other)?;
-        Ok((Box::new(stream), Peer::Node { role: peer.role, name: peer.name.to_string() }))
     }
 }

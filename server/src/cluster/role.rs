@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use datanode_api::HttpBlocks;
+use datanode_api::{HttpBlocks, TlsDial};
 use om_api::{Om, OmClient, OmServer, ServiceKind};
 use pki::{JoinToken, NodeIdentity, PeerRole, Tls, enroll};
-use raft_node::{ConnectTransport, RaftHost, StateMachine};
-use rpc::{Connect, LeaderCaller, Pool, PoolOptions, Service, Services};
+use raft_node::{ConnectTransport, RaftHost};
+use rpc::{Connect, LateService, LeaderCaller, Pool, PoolOptions, Service, Services};
 use runtime::Clock;
 use scm_api::{Scm, ScmClient, ScmServer};
 use server_config::{Config, DesiredState};
@@ -239,7 +239,7 @@ pub(crate) async fn scm(config: Config, parts: Parts) -> Result<(), Failed> {
     let host = start.open_log(PeerRole::Scm, transport).await?;
     let forming =
         GroupFormation::open(&start.folder.path, host.clone(), SCM_GROUP, Arc::clone(&entropy))?;
-    let service = Arc::new(compose::LateService::new(2));
+    let service = Arc::new(LateService::new(2));
     let services = Services::new([
         host.service(),
         Arc::new(FormationServer(forming.clone())) as Arc<dyn Service>,
@@ -257,9 +257,7 @@ pub(crate) async fn scm(config: Config, parts: Parts) -> Result<(), Failed> {
 
     let admin =
         start.stages.roles.spawn(admin::serve(admin_listener, start.admin(None), shutdown.clone()));
-    let group = forming
-        .run(&roster, Arc::clone(&machine) as Arc<dyn StateMachine>, &connect, &shutdown)
-        .await?;
+    let group = forming.run(&roster, scm::state_machine(&machine), &connect, &shutdown).await?;
     start.services.set_group(group.clone());
     let genesis =
         entered.authority.as_deref().map(pki::ClusterCa::from_pem).transpose()?.map(Arc::new);
@@ -306,7 +304,7 @@ pub(crate) async fn om(config: Config, parts: Parts) -> Result<(), Failed> {
     let machine = om::open_machine(&start.folder.path.join("om"), start.memory.om_tables.clone())?;
     let forming =
         GroupFormation::open(&start.folder.path, host.clone(), OM_GROUP, Arc::clone(&entropy))?;
-    let service = Arc::new(compose::LateService::new(1));
+    let service = Arc::new(LateService::new(1));
     let services = Services::new([
         host.service(),
         Arc::new(FormationServer(forming.clone())) as Arc<dyn Service>,
@@ -323,9 +321,7 @@ pub(crate) async fn om(config: Config, parts: Parts) -> Result<(), Failed> {
 
     let admin =
         start.stages.roles.spawn(admin::serve(admin_listener, start.admin(None), shutdown.clone()));
-    let group = forming
-        .run(&roster, Arc::clone(&machine) as Arc<dyn StateMachine>, &connect, &shutdown)
-        .await?;
+    let group = forming.run(&roster, om::state_machine(&machine), &connect, &shutdown).await?;
     start.services.set_group(group.clone());
     let om = om::OmService::start(
         compose::om_config(&start.config, Replication::Three, compose::secrets_key(&start.token))?,
@@ -391,7 +387,7 @@ pub(crate) async fn datanode(config: Config, parts: Parts) -> Result<(), Failed>
     ));
 
     let admin = start.stages.roles.spawn(admin::serve(admin_listener, start.admin(None), clients));
-    let peers = Arc::new(HttpBlocks::new(Arc::new(compose::TlsDial::new(tls.clone()))));
+    let peers = Arc::new(HttpBlocks::new(Arc::new(TlsDial(tls.clone()))));
     let config = compose::datanode_config(
         &start.config,
         &start.memory,
@@ -408,7 +404,7 @@ pub(crate) async fn datanode(config: Config, parts: Parts) -> Result<(), Failed>
         shutdown: shutdown.clone(),
     };
     let datanode = datanode::Datanode::start(config, parts).await?;
-    let accept = Arc::new(compose::TlsAccept(tls));
+    let accept = Arc::new(datanode::TlsAccept(tls));
     start.stages.roles.spawn(datanode::serve(
         Arc::clone(&datanode),
         data_listener,
@@ -446,7 +442,7 @@ pub(crate) async fn gateway(config: Config, parts: Parts) -> Result<(), Failed> 
     let (admin_om, admin_scm) = (start.om_client(&admin_pool)?, start.scm_client(&admin_pool)?);
 
     let audit = compose::audit(&start.config)?;
-    let blocks = Arc::new(HttpBlocks::new(Arc::new(compose::TlsDial::new(tls))));
+    let blocks = Arc::new(HttpBlocks::new(Arc::new(TlsDial(tls))));
     let gateway_config = compose::gateway_config(&start.config, &start.memory)?;
     let region = gateway_config.region.clone();
     let gateway = gateway::Gateway::with_audit(

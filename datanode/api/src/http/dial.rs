@@ -3,6 +3,7 @@
 use std::io;
 
 use async_trait::async_trait;
+use pki::{PeerRole, Protocol, Tls};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use types::Endpoint;
@@ -21,16 +22,33 @@ pub trait Dial: Send + Sync + 'static {
     async fn dial(&self, endpoint: &Endpoint) -> io::Result<BoxedIo>;
 }
 
-/// Connects without encryption and without authenticating the peer. For tests, and as the lower
-/// layer of a TLS connection.
+/// Connects without encryption and without authenticating the peer. For tests.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct PlainTcp;
 
 #[async_trait]
 impl Dial for PlainTcp {
     async fn dial(&self, endpoint: &Endpoint) -> io::Result<BoxedIo> {
-        let stream = TcpStream::connect(&endpoint.0).await?;
-        stream.set_nodelay(true)?;
+        Ok(Box::new(connect(endpoint).await?))
+    }
+}
+
+/// Connects with the cluster's mutual TLS.
+#[derive(Debug)]
+pub struct TlsDial(pub Tls);
+
+#[async_trait]
+impl Dial for TlsDial {
+    async fn dial(&self, endpoint: &Endpoint) -> io::Result<BoxedIo> {
+        let tcp = connect(endpoint).await?;
+        let connected = self.0.connect(tcp, Protocol::Data, Some(PeerRole::Datanode)).await;
+        let (stream, _) = connected.map_err(io::Error::other)?;
         Ok(Box::new(stream))
     }
+}
+
+async fn connect(endpoint: &Endpoint) -> io::Result<TcpStream> {
+    let stream = TcpStream::connect(&endpoint.0).await?;
+    stream.set_nodelay(true)?;
+    Ok(stream)
 }

@@ -31,4 +31,4 @@ mod pool;
 pub mod wire;
 
 pub use client::HttpBlocks;
-pub use dial::{BoxedIo, Dial, Io, PlainTcp};
+pub use dial::{BoxedIo, Dial, Io, PlainTcp, TlsDial};

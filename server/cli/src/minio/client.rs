@@ -547,8 +547,8 @@ impl Names {
             names.iter().map(|(name, host)| (name.clone(), entry(host))).collect();
         let file = json!({ "version": "10", "aliases": names }).to_string();
         let write = || {
-            server_config::private_folder(self.0.parent().unwrap_or(Path::new(".")))?;
-            server_config::write_durably(&self.0, file.as_bytes())
+            runtime::private_folder(self.0.parent().unwrap_or(Path::new(".")))?;
+            runtime::write_durably(&self.0, file.as_bytes())
         };
         write().map_err(|source| ClientError::File { path: self.0.clone(), source })
     }

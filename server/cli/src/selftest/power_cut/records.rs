@@ -47,7 +47,7 @@ impl Recorder {
         log.sync_all()?;
         let data = next_file(folder, 0)?;
         let test = format!("{salt:016x} {boot:016x}\n");
-        server_config::write_durably(&folder.join(TEST), test.as_bytes())?;
+        runtime::write_durably(&folder.join(TEST), test.as_bytes())?;
         for changed in folder.ancestors().skip(1).take(2) {
             sync_folder(changed)?;
         }

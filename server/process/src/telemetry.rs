@@ -3,29 +3,35 @@
 use std::time::Duration;
 
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
-use server_config::{LogFormat, LogSection};
 use tracing_subscriber::Layer;
 use tracing_subscriber::filter::{ParseError, Targets};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum TelemetryError {
+pub enum TelemetryError {
     #[error("log.level: {0}")]
     Level(#[from] ParseError),
     #[error("metrics: {0}")]
     Metrics(#[from] metrics_exporter_prometheus::BuildError),
 }
 
+/// Format of a log line.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LogFormat {
+    Text,
+    Json,
+}
+
 /// Default log filter.
 const DEFAULT_LEVEL: &str = "info,openraft=warn";
 
 /// Initializes logging and metrics. Logs go to standard error, because standard output is for
-/// results and the audit log.
-pub(crate) fn start(log: &LogSection) -> Result<PrometheusHandle, TelemetryError> {
-    let filter: Targets = log.level.as_deref().unwrap_or(DEFAULT_LEVEL).parse()?;
+/// results and the audit log. If `level` is `None`, the default filter applies.
+pub fn start(level: Option<&str>, format: LogFormat) -> Result<PrometheusHandle, TelemetryError> {
+    let filter: Targets = level.unwrap_or(DEFAULT_LEVEL).parse()?;
     let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr);
-    let lines = match log.format {
+    let lines = match format {
         LogFormat::Json => lines.json().boxed(),
         LogFormat::Text => {
             lines.with_ansi(std::io::IsTerminal::is_terminal(&std::io::stderr())).boxed()
@@ -54,7 +60,7 @@ const UPKEEP: Duration = Duration::from_secs(5);
 
 /// Aggregates histogram samples periodically, so that memory use scales with the number of metrics
 /// rather than the number of samples.
-pub(crate) async fn fold_samples(metrics: PrometheusHandle) {
+pub async fn fold_samples(metrics: PrometheusHandle) {
     loop {
         tokio::time::sleep(UPKEEP).await;
         metrics.run_upkeep();
