@@ -9,6 +9,7 @@ mod checkers;
 mod cluster;
 mod counters;
 mod crash_points;
+mod logging;
 mod member;
 mod nemesis;
 mod network;
@@ -27,10 +28,6 @@ use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
 use scenarios::{Plan, Report, Scenario};
-use tracing_subscriber::filter::{LevelFilter, Targets};
-use tracing_subscriber::fmt::format::Writer;
-use tracing_subscriber::fmt::time::FormatTime;
-use tracing_subscriber::prelude::*;
 use workload::History;
 
 #[derive(Debug, Parser)]
@@ -147,16 +144,6 @@ fn in_simulation<T>(seed: u64, main: impl AsyncFnOnce(&Path) -> T) -> T {
     result
 }
 
-/// Starts each log line with the time and the machine. Reading a clock instead would advance the
-/// simulated time, and a seed would behave differently with `--log`.
-struct Stamp;
-
-impl FormatTime for Stamp {
-    fn format_time(&self, line: &mut Writer<'_>) -> std::fmt::Result {
-        write!(line, "{:8.3} {:10}", os::now().as_secs_f64(), os::machine_name())
-    }
-}
-
 fn run_one(one: &One) -> ExitCode {
     let report = simulate(&one.common, async |dir| {
         let runner::Options { scenario, seconds, faults } = &one.options;
@@ -190,10 +177,7 @@ fn exit(report: &Report) -> ! {
 fn simulate(one: &Common, scenario: impl AsyncFnOnce(&Path) -> Report) -> Report {
     os::fix_addresses();
     if let Some(level) = one.log {
-        let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr);
-        let lines = lines.with_timer(Stamp).with_ansi(false);
-        let levels = Targets::new().with_default(level).with_target("openraft", LevelFilter::OFF);
-        tracing_subscriber::registry().with(lines.with_filter(levels)).init();
+        logging::start(level);
     }
     if let Some(bug) = one.plant {
         planted::plant(bug);

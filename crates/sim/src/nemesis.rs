@@ -23,6 +23,7 @@ pub(crate) enum Fault {
     LossyNetwork,
     SlowNetwork,
     ClockJump,
+    ClockDrift,
     SlowDisk,
     SyncError,
     WriteError,
@@ -94,6 +95,7 @@ enum End {
     Links(u64),
     Disk(usize),
     Clock(usize),
+    Drift(usize),
 }
 
 pub(crate) struct Nemesis {
@@ -195,9 +197,11 @@ impl Nemesis {
                 // A member asks for admission when it starts.
                 self.end_later(millis(100..5000), End::Restart(at));
             }
-            Fault::Freeze | Fault::Pause | Fault::ClockJump | Fault::KillAtStep => {
-                self.disturb(cluster, at, fault)
-            }
+            Fault::Freeze
+            | Fault::Pause
+            | Fault::ClockJump
+            | Fault::ClockDrift
+            | Fault::KillAtStep => self.disturb(cluster, at, fault),
             Fault::Isolation
             | Fault::OneWayPartition
             | Fault::LossyNetwork
@@ -236,6 +240,11 @@ impl Nemesis {
                 }
             }
             Fault::KillAtStep => os::kill_after(process.pid, os::below(300)),
+            Fault::ClockDrift => {
+                os::drift(process.pid, [-10, 10][os::below(2) as usize]);
+                self.ends.retain(|_, end| !matches!(end, End::Drift(other) if *other == at));
+                self.end_later(millis(5000..30_000), End::Drift(at));
+            }
             _ => {
                 let max = self.max_clock_jump.as_millis() as u64;
                 os::shift_clock(process.pid, os::below(2 * max) as i64 - max as i64);
@@ -298,6 +307,9 @@ fn end(cluster: &mut Cluster, end: End) {
         }
         End::Links(fault) => cluster.network.heal(fault),
         End::Disk(at) => cluster.machines[at].disk.heal(),
+        End::Drift(at) => {
+            cluster.machines[at].process.iter().for_each(|process| os::drift(process.pid, 0));
+        }
         End::Clock(at) => {
             if let Some(process) = &cluster.machines[at].process {
                 os::shift_clock(process.pid, 0);

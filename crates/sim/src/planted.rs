@@ -52,6 +52,7 @@ pub(crate) enum Bug {
     /// A datanode with a full disk skips the bytes of a log entry. This was a real bug.
     SkippedWhenFull,
     /// A process does not start if it finds an unfinished log segment. This was a real bug.
+    /// The simulation itself refuses the start, so this only shows that a seed reaches that state.
     RefusedSegment,
     /// A gateway caches the OM's replies to lookups, and sometimes uses an old one.
     CachedLookup,

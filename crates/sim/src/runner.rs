@@ -186,6 +186,10 @@ pub(crate) fn run(run: &Run) -> ExitCode {
         summary.operations,
         summary.simulated
     );
+    if !run.twice && summary.failed.is_empty() && summary.seeds > 0 {
+        let cost = crate::os::cpu_seconds_of_children() / summary.simulated * 60.0;
+        println!("a simulated minute took {cost:.2} seconds of CPU time");
+    }
     for (fault, (seeds, total)) in &summary.coverage {
         println!("  {fault}: {total} times in {seeds} seeds");
     }

@@ -40,3 +40,12 @@ fn a_whole_cluster_survives_power_cuts_and_repeats_its_trace() {
     }
     assert_eq!(first, run(arguments));
 }
+
+#[test]
+fn the_options_for_debugging_do_not_change_the_addresses_of_allocations() {
+    let arguments = "one --scenario raft --seed 4 --seconds 5";
+    let plain = run(arguments);
+    assert!(plain.contains("trace="), "{plain}");
+    let with_options = format!("{arguments} --log info --trace /dev/null --history /dev/null");
+    assert_eq!(plain, run(&with_options));
+}

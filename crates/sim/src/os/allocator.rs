@@ -1,50 +1,103 @@
-//! Allocator that reuses small blocks across all simulated threads.
+//! Allocator that gives the simulated processes the same small blocks in each run of a seed.
 //!
-//! `malloc` keeps a cache for each thread. A simulation has hundreds of threads, and often frees a
-//! block on another one, so most allocations would miss these caches.
+//! Addresses influence the events: parking_lot hashes the address of a lock to decide which waiting
+//! thread gets it. With `malloc`, they would depend on everything else that the program allocates,
+//! such as its arguments and its own path. The simulated processes therefore have an arena at a
+//! fixed address. It is also faster, because all threads share their lists of free blocks.
 
 #![expect(unsafe_code, reason = "implements an allocator")]
 
 use std::alloc::{GlobalAlloc, Layout, System};
+use std::ops::Range;
 use std::ptr::null_mut;
-use std::sync::atomic::{AtomicPtr, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicPtr, AtomicUsize, Ordering::Relaxed};
 
-use super::scheduler::is_simulated;
+use super::scheduler::current_thread;
 
-/// Difference between two size classes, and the alignment that `malloc` guarantees.
+/// Addresses that Linux leaves unused, even with a 39-bit address space.
+const ARENA: Range<usize> = 0x20_0000_0000..0x24_0000_0000;
+/// Difference between two size classes.
 const STEP: usize = 16;
 const CLASSES: usize = 512;
+const MAX_ALIGN: usize = 128;
 
-/// Most recently freed block of each size class. Each free block points to the next one. Only
-/// simulated threads use these lists, and only one of them runs at a time.
+// Only one thread at a time uses the arena, so these variables need no lock.
+/// Most recently freed block of each size class. Each free block points to the next one.
 static FREE: [AtomicPtr<u8>; CLASSES] = [const { AtomicPtr::new(null_mut()) }; CLASSES];
+/// Start of the part of the arena that has never been used.
+static UNUSED: AtomicUsize = AtomicUsize::new(ARENA.start);
+static IS_BYPASSED: AtomicBool = AtomicBool::new(false);
 
 #[global_allocator]
 static ALLOCATOR: Allocator = Allocator;
 
 struct Allocator;
 
-/// Returns the list for small blocks with this layout, and their real layout.
-fn size_class(layout: Layout) -> Option<(&'static AtomicPtr<u8>, Layout)> {
-    let class = layout.size().div_ceil(STEP);
-    let list = FREE.get(class).filter(|_| layout.align() <= STEP)?;
-    Some((list, Layout::from_size_align(class * STEP, STEP).ok()?))
+/// Maps the arena. Must be called before the simulation begins.
+pub(super) fn map_arena() -> std::io::Result<()> {
+    let (start, access) = (ARENA.start as *mut libc::c_void, libc::PROT_READ | libc::PROT_WRITE);
+    let flags =
+        libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE | libc::MAP_FIXED_NOREPLACE;
+    // SAFETY: The call replaces no other mapping.
+    if unsafe { libc::mmap(start, ARENA.len(), access, flags, -1, 0) } != start {
+        return Err(std::io::Error::last_os_error());
+    }
+    // SAFETY: Huge pages only save page faults, so a failure does not matter.
+    unsafe { libc::madvise(start, ARENA.len(), libc::MADV_HUGEPAGE) };
+    Ok(())
 }
 
-// SAFETY: Every block comes from `System`. All blocks of a class have the same layout, which has
-// room for a pointer, because no allocation is empty.
+/// Returns the number of bytes of the arena that have been used.
+pub(super) fn arena_size() -> usize {
+    UNUSED.load(Relaxed) - ARENA.start
+}
+
+/// Runs code whose allocations must not influence the simulation. It must not switch threads.
+pub(crate) fn bypass_arena<T>(work: impl FnOnce() -> T) -> T {
+    let before = IS_BYPASSED.swap(true, Relaxed);
+    let result = work();
+    IS_BYPASSED.store(before, Relaxed);
+    result
+}
+
+/// Returns the size class of a layout, or `None` if it is too large for the arena.
+fn size_class(layout: Layout) -> Option<usize> {
+    let class = layout.pad_to_align().size().div_ceil(STEP);
+    (class < CLASSES && layout.align() <= MAX_ALIGN).then_some(class)
+}
+
+fn uses_arena() -> bool {
+    current_thread().is_some() && !IS_BYPASSED.load(Relaxed)
+}
+
+/// Returns a block that has never been used, or null if the arena is full.
+fn new_block(class: usize) -> *mut u8 {
+    let size = class * STEP;
+    // The alignment of each layout in this class divides the size.
+    let align = MAX_ALIGN.min(1 << size.trailing_zeros());
+    let start = UNUSED.load(Relaxed).next_multiple_of(align);
+    if start + size > ARENA.end {
+        return null_mut();
+    }
+    UNUSED.store(start + size, Relaxed);
+    start as *mut u8
+}
+
+// SAFETY: A block returns to the allocator from which it came, as its address shows. No allocation
+// is empty, so each block of the arena has room for a pointer.
 unsafe impl GlobalAlloc for Allocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        // SAFETY: The layouts are not empty, and a free block begins with a pointer.
-        unsafe {
-            let Some((list, layout)) = size_class(layout) else { return System.alloc(layout) };
-            let block = if is_simulated() { list.load(Ordering::Relaxed) } else { null_mut() };
-            if block.is_null() {
-                return System.alloc(layout);
-            }
-            list.store(block.cast::<*mut u8>().read(), Ordering::Relaxed);
-            block
+        let Some(class) = size_class(layout).filter(|_| uses_arena()) else {
+            // SAFETY: The caller upholds the contract.
+            return unsafe { System.alloc(layout) };
+        };
+        let block = FREE[class].load(Relaxed);
+        if block.is_null() {
+            return new_block(class);
         }
+        // SAFETY: A free block begins with a pointer.
+        FREE[class].store(unsafe { block.cast::<*mut u8>().read() }, Relaxed);
+        block
     }
 
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
@@ -64,14 +117,13 @@ unsafe impl GlobalAlloc for Allocator {
     }
 
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
-        // SAFETY: The block was allocated with the layout of its class.
+        // SAFETY: The caller no longer uses the block.
         unsafe {
-            match size_class(layout) {
-                Some((list, _)) if is_simulated() => {
-                    block.cast::<*mut u8>().write(list.load(Ordering::Relaxed));
-                    list.store(block, Ordering::Relaxed);
+            match size_class(layout).filter(|_| ARENA.contains(&block.addr())) {
+                Some(class) => {
+                    block.cast::<*mut u8>().write(FREE[class].load(Relaxed));
+                    FREE[class].store(block, Relaxed);
                 }
-                Some((_, layout)) => System.dealloc(block, layout),
                 None => System.dealloc(block, layout),
             }
         }

@@ -325,7 +325,7 @@ impl Disk {
 
     pub(super) fn length(&self, inode: u64) -> u64 {
         let file = self.files.get(&inode).map(|tracked| &tracked.file);
-        file.and_then(|file| file.metadata().ok()).map_or(0, |found| found.len())
+        file.and_then(|file| seek(file, SeekFrom::End(0)).ok()).unwrap_or(0)
     }
 
     /// Returns whether a page in this byte range has not been allocated.

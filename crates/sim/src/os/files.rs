@@ -9,6 +9,7 @@ use std::ffi::{CStr, OsStr, c_char, c_int, c_void};
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use libc::{size_t, ssize_t};
 
@@ -23,6 +24,10 @@ const WRITE: u64 = 4_000;
 /// Minimum duration of a sync, in nanoseconds. A random time of up to `SYNC_SPREAD` is added.
 const SYNC: u64 = 100_000;
 const SYNC_SPREAD: u64 = 900_000;
+
+/// Files that describe the real machine. They are hidden, so that a seed runs in the same way on
+/// every machine.
+const HOST_FILES: [&str; 3] = ["/etc/fstab", "/proc/self/cgroup", "/proc/self/mountinfo"];
 
 /// An open file or directory on the disk of the calling process.
 #[derive(Clone, Copy)]
@@ -46,6 +51,40 @@ fn own_disk(me: ThreadId) -> Result<Option<DiskId>, c_int> {
     })
 }
 
+/// Inode of each descriptor that is a regular file, or zero if it is unknown.
+static INODES: [AtomicU64; 4096] = [const { AtomicU64::new(0) }; 4096];
+
+/// Returns the inode of an open file or directory, and whether it is a directory.
+fn identify(file: c_int) -> Option<(u64, bool)> {
+    let cached = INODES.get(file as usize);
+    if let Some(inode @ 1..) = cached.map(|inode| inode.load(Ordering::Relaxed)) {
+        return Some((inode, false));
+    }
+    // SAFETY: All-zero bytes are a valid `stat64`, and the pointer is valid.
+    let status = unsafe {
+        let mut status: libc::stat64 = std::mem::zeroed();
+        (libc::fstat64(file, &raw mut status) == 0).then_some(status)?
+    };
+    match status.st_mode & libc::S_IFMT {
+        // The C library closes directories without `close`, so they are not cached.
+        libc::S_IFDIR => Some((status.st_ino, true)),
+        libc::S_IFREG => {
+            cached.inspect(|inode| inode.store(status.st_ino, Ordering::Relaxed));
+            Some((status.st_ino, false))
+        }
+        _ => None,
+    }
+}
+
+/// # Safety
+/// The caller must uphold the contract of the C function.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn close(file: c_int) -> c_int {
+    INODES.get(file as usize).inspect(|inode| inode.store(0, Ordering::Relaxed));
+    // SAFETY: The caller upholds the contract.
+    unsafe { real::close(file) }
+}
+
 /// Returns the simulated file behind this file descriptor, or `None` for any other file.
 fn place(file: c_int) -> Result<Option<Place>, c_int> {
     let Some(me) = current_thread() else { return Ok(None) };
@@ -53,17 +92,8 @@ fn place(file: c_int) -> Result<Option<Place>, c_int> {
     if file <= 2 {
         return Ok(None);
     }
-    // SAFETY: All-zero bytes are a valid `stat64`, and the pointer is valid.
-    let (found, status) = unsafe {
-        let mut status: libc::stat64 = std::mem::zeroed();
-        (libc::fstat64(file, &raw mut status), status)
-    };
-    let is_folder = status.st_mode & libc::S_IFMT == libc::S_IFDIR;
-    if found != 0 || !(is_folder || status.st_mode & libc::S_IFMT == libc::S_IFREG) {
-        return Ok(None);
-    }
+    let Some((inode, is_folder)) = identify(file) else { return Ok(None) };
     let Some(disk) = own_disk(me)? else { return Ok(None) };
-    let inode = status.st_ino;
     let is_here = is_folder || disk::with(disk, |disk, _| disk.is_tracked(inode));
     Ok(is_here.then_some(Place { me, disk, file, inode, is_folder }))
 }
@@ -241,6 +271,9 @@ fn open_file(
     flags: c_int,
     open: impl FnOnce() -> c_int,
 ) -> Result<Option<c_int>, c_int> {
+    if HOST_FILES.iter().any(|hidden| path == Path::new(hidden)) {
+        return Err(libc::ENOENT);
+    }
     let writes = flags & libc::O_ACCMODE != libc::O_RDONLY;
     at_path(path, |disk| {
         let before = std::fs::metadata(path).ok();

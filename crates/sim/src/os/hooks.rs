@@ -124,7 +124,7 @@ unsafe fn futex(
         let span = nanos(unsafe { &*(time as *const timespec) });
         with(|state| {
             let start = if is_relative { 0 } else { state.monotonic(me) };
-            state.now.saturating_add(span.saturating_sub(start))
+            state.now.saturating_add(state.real_span(me, span.saturating_sub(start)))
         })
     });
     if scheduler::futex_wait(me, address as usize, until) {
@@ -151,7 +151,8 @@ unsafe extern "C" fn clock_gettime(clock: c_int, time: *mut timespec) -> c_int {
         let pid = state.process_of(me);
         match clock {
             libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE => {
-                state.now as i64 + EPOCH + state.process(pid).clock_shift
+                let now = state.now;
+                now as i64 + EPOCH + state.process(pid).clock_error(now)
             }
             _ => state.monotonic(me) as i64,
         }
@@ -170,7 +171,8 @@ unsafe extern "C" fn nanosleep(span: *const timespec, rest: *mut timespec) -> c_
         return unsafe { real::nanosleep(span, rest) };
     };
     // SAFETY: The caller passes a valid pointer.
-    scheduler::sleep(me, nanos(unsafe { &*span }));
+    let span = nanos(unsafe { &*span });
+    scheduler::sleep(me, with(|state| state.real_span(me, span)));
     0
 }
 
@@ -191,7 +193,8 @@ unsafe extern "C" fn clock_nanosleep(
     let span = nanos(unsafe { &*span });
     let is_absolute = flags & libc::TIMER_ABSTIME != 0;
     let now = with(|state| state.monotonic(me));
-    scheduler::sleep(me, if is_absolute { span.saturating_sub(now) } else { span });
+    let span = if is_absolute { span.saturating_sub(now) } else { span };
+    scheduler::sleep(me, with(|state| state.real_span(me, span)));
     0
 }
 
@@ -221,6 +224,27 @@ unsafe extern "C" fn getrandom(bytes: *mut c_void, length: size_t, flags: u32) -
     length as ssize_t
 }
 
+/// Reports two processors, whatever the real machine has.
+///
+/// # Safety
+/// The caller must uphold the contract of the C function.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn sched_getaffinity(
+    process: libc::pid_t,
+    size: size_t,
+    cpus: *mut libc::cpu_set_t,
+) -> c_int {
+    // SAFETY: The caller passes a valid set of this size.
+    unsafe {
+        if current_thread().is_none() {
+            return real::sched_getaffinity(process, size, cpus);
+        }
+        cpus.cast::<u8>().write_bytes(0, size);
+        (0..2).for_each(|cpu| libc::CPU_SET(cpu, &mut *cpus));
+    }
+    0
+}
+
 /// Lets the kernel end a simulation that is stuck in a loop.
 pub(super) fn limit_cpu_time() {
     const SECONDS: libc::rlim_t = 600;
@@ -229,11 +253,23 @@ pub(super) fn limit_cpu_time() {
     unsafe { libc::setrlimit(libc::RLIMIT_CPU, &raw const limit) };
 }
 
+/// Returns the CPU time of all child processes that have ended, in seconds.
+pub(crate) fn cpu_seconds_of_children() -> f64 {
+    // SAFETY: All-zero bytes are a valid `rusage`, and the pointer is valid.
+    let usage = unsafe {
+        let mut usage: libc::rusage = std::mem::zeroed();
+        libc::getrusage(libc::RUSAGE_CHILDREN, &raw mut usage);
+        usage
+    };
+    let seconds = |time: libc::timeval| time.tv_sec as f64 + time.tv_usec as f64 / 1e6;
+    seconds(usage.ru_utime) + seconds(usage.ru_stime)
+}
+
 /// Restarts this program without address space layout randomization (ASLR), unless ASLR is already
 /// disabled.
 ///
-/// parking_lot keeps waiting threads in a hash table, keyed by address. With ASLR, threads could
-/// acquire a lock in a different order in each run.
+/// parking_lot keeps waiting threads in a hash table, keyed by address. Locks outside the
+/// [arena](super::allocator) could otherwise be acquired in a different order in each run.
 pub(super) fn fix_addresses() -> std::io::Result<()> {
     const ASK: libc::c_ulong = 0xffff_ffff;
     // SAFETY: Only reads and changes a setting of this process.

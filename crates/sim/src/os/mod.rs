@@ -24,7 +24,9 @@ pub(crate) mod steps;
 
 use std::time::Duration;
 
+pub(crate) use allocator::bypass_arena;
 pub(crate) use disk::{CONTAINER, DiskId, DiskStats, LOG, Power, ReadFault, create as create_disk};
+pub(crate) use hooks::cpu_seconds_of_children;
 pub(crate) use image::Image;
 pub(crate) use scheduler::Pid;
 
@@ -32,6 +34,9 @@ pub(crate) use scheduler::Pid;
 /// thread uses the replaced functions. The other threads stop when `main` returns.
 pub(crate) fn run<T>(seed: u64, main: impl FnOnce() -> T) -> T {
     hooks::limit_cpu_time();
+    if let Err(error) = allocator::map_arena() {
+        scheduler::die(&format!("reserving memory: {error}"));
+    }
     scheduler::begin(seed);
     let result = main();
     scheduler::end();
@@ -67,16 +72,15 @@ pub(crate) fn trace(event: &str) {
     scheduler::with(|state| state.trace.note(state.now, event));
 }
 
-/// Returns a hash over all scheduling decisions, disk operations and traced events so far.
+/// Returns a hash over all scheduling decisions, disk operations and traced events so far. It
+/// includes the size of the arena, because other addresses change only a few seeds' events.
 pub(crate) fn trace_digest() -> u64 {
-    scheduler::with(|state| state.trace.digest())
+    scheduler::with(|state| state.trace.digest()) ^ allocator::arena_size() as u64
 }
 
 /// Writes every event to a file. Compare two files to find the first difference between two runs.
 pub(crate) fn trace_to(path: &std::path::Path) -> std::io::Result<()> {
-    let file = std::fs::File::create(path)?;
-    scheduler::with(|state| state.trace.write_to(file));
-    Ok(())
+    scheduler::with(|state| std::fs::File::create(path).map(|file| state.trace.write_to(file)))
 }
 
 /// Starts a process whose first thread runs `main`. `disk` is the disk on which it can write.
@@ -129,10 +133,7 @@ pub(crate) fn machine_name() -> String {
 
 /// Stops all threads of a process for `span`, as SIGSTOP does. Its clocks keep running.
 pub(crate) fn freeze(pid: Pid, span: Duration) {
-    scheduler::with(|state| {
-        let (now, process) = (state.now, state.process(pid));
-        process.frozen_until = process.frozen_until.max(now + nanos(span));
-    });
+    scheduler::with(|state| state.freeze(pid, nanos(span)));
 }
 
 /// Pauses the virtual machine of a process for `span`. Its monotonic clock does not notice.
@@ -143,6 +144,15 @@ pub(crate) fn pause(pid: Pid, span: Duration) {
 /// Shifts the wall clock of a process. Its monotonic clock does not change.
 pub(crate) fn shift_clock(pid: Pid, by_millis: i64) {
     scheduler::with(|state| state.process(pid).clock_shift = by_millis * 1_000_000);
+}
+
+/// Makes both clocks of a process run faster by this percentage, or slower if it is negative. Zero
+/// ends the drift, and corrects the wall clock.
+pub(crate) fn drift(pid: Pid, percent: i64) {
+    scheduler::with(|state| {
+        let now = state.now;
+        state.process(pid).set_drift(now, percent);
+    });
 }
 
 fn nanos(span: Duration) -> u64 {

@@ -57,6 +57,7 @@ real! {
     clock_nanosleep(
         clock: c_int, flags: c_int, span: *const timespec, rest: *mut timespec
     ) -> c_int;
+    sched_getaffinity(process: libc::pid_t, size: size_t, cpus: *mut libc::cpu_set_t) -> c_int;
     sched_yield() -> c_int;
     getrandom(bytes: *mut c_void, length: size_t, flags: u32) -> ssize_t;
     open64(path: *const c_char, flags: c_int, mode: u32) -> c_int;
@@ -71,6 +72,7 @@ real! {
         from_folder: c_int, from: *const c_char, to_folder: c_int, to: *const c_char, flags: c_int
     ) -> c_int;
     posix_fadvise64(file: c_int, offset: i64, length: i64, advice: c_int) -> c_int;
+    close(file: c_int) -> c_int;
     fsync(file: c_int) -> c_int;
     fdatasync(file: c_int) -> c_int;
     rename(from: *const c_char, to: *const c_char) -> c_int;

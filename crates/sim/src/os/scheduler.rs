@@ -37,8 +37,46 @@ pub(super) struct Process {
     pub(super) paused: u64,
     /// Offset of the process's wall clock from the correct time, in nanoseconds.
     pub(super) clock_shift: i64,
+    pub(super) drift: Drift,
     /// Number of waits and file writes after which the process dies. `None` means no limit.
     pub(super) steps_left: Option<u64>,
+}
+
+/// Error of a process's clocks, which run too fast or too slow. Times are in nanoseconds, and do
+/// not include pauses.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Drift {
+    /// Excess speed of the clocks. Negative if they are too slow.
+    percent: i64,
+    since: u64,
+    /// Time that the monotonic clock has gained in earlier drifts.
+    gained: i64,
+}
+
+impl Drift {
+    /// Returns the time that the clocks have gained in the current drift.
+    fn error(self, now: u64) -> i64 {
+        now.saturating_sub(self.since).cast_signed() * self.percent / 100
+    }
+}
+
+impl Process {
+    fn monotonic(&self, now: u64) -> u64 {
+        let running = now - self.paused;
+        running.saturating_add_signed(self.drift.gained + self.drift.error(running))
+    }
+
+    /// Returns the difference between the process's time of day and the correct one.
+    pub(super) fn clock_error(&self, now: u64) -> i64 {
+        self.clock_shift + self.drift.error(now - self.paused)
+    }
+
+    /// Changes the speed of the clocks. The time of day loses the error of an earlier drift.
+    pub(super) fn set_drift(&mut self, now: u64, percent: i64) {
+        // A pause is counted in advance, so the new speed applies from its end.
+        let since = now.max(self.frozen_until) - self.paused;
+        self.drift = Drift { percent, since, gained: self.drift.gained + self.drift.error(since) };
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -62,6 +100,8 @@ struct Thread {
     /// Sequence number of the thread's last wait. The thread that has waited longest is woken
     /// first.
     wait: u64,
+    /// Position in [`State::live`].
+    slot: usize,
     /// Whether the last wait timed out.
     timed_out: bool,
     context: &'static Context,
@@ -75,6 +115,10 @@ pub(super) struct State {
     threads: Vec<Thread>,
     /// Threads that have not exited, in the order in which they were started.
     live: Vec<ThreadId>,
+    /// Time from which each live thread can run. Every switch searches this list, so it is compact.
+    due: Vec<u64>,
+    /// Address at which each live thread waits, or zero.
+    addresses: Vec<usize>,
     processes: Vec<Process>,
     waits: u64,
     ready: Vec<ThreadId>,
@@ -101,11 +145,6 @@ thread_local! {
 /// real operating system.
 pub(super) fn current_thread() -> Option<ThreadId> {
     (ME.get() != OUTSIDE && !IN_STATE.get()).then(|| ThreadId(ME.get()))
-}
-
-/// Returns whether the calling thread belongs to the simulation. Such threads run one at a time.
-pub(super) fn is_simulated() -> bool {
-    ME.get() != OUTSIDE
 }
 
 /// Accesses the state of the simulation. During the call, the thread uses the real operating
@@ -141,6 +180,8 @@ pub(super) fn begin(seed: u64) {
         disks: Vec::new(),
         threads: Vec::new(),
         live: Vec::new(),
+        due: Vec::new(),
+        addresses: Vec::new(),
         processes: Vec::new(),
         waits: 0,
         ready: Vec::new(),
@@ -172,6 +213,7 @@ impl State {
             frozen_until: 0,
             paused: 0,
             clock_shift: 0,
+            drift: Drift::default(),
             steps_left: None,
         });
         Pid(self.processes.len() - 1)
@@ -187,7 +229,13 @@ impl State {
 
     /// Returns the time on the monotonic clock of a thread.
     pub(super) fn monotonic(&self, thread: ThreadId) -> u64 {
-        self.now - self.processes[self.process_of(thread).0].paused
+        self.processes[self.process_of(thread).0].monotonic(self.now)
+    }
+
+    /// Returns how long it takes for `span` to pass on the clock of a thread.
+    pub(super) fn real_span(&self, thread: ThreadId, span: u64) -> u64 {
+        let speed = 100 + self.processes[self.process_of(thread).0].drift.percent;
+        span.checked_mul(100).map_or(span, |span| span.div_ceil(speed.cast_unsigned()))
     }
 
     /// Stops a process and its monotonic clock, which delays all of its timeouts. Does nothing if
@@ -205,6 +253,37 @@ impl State {
             {
                 *until = until.saturating_add(span);
             }
+        }
+        self.reschedule_all();
+    }
+
+    /// Stops a process, but not its clocks.
+    pub(super) fn freeze(&mut self, pid: Pid, span: u64) {
+        let (now, process) = (self.now, self.process(pid));
+        process.frozen_until = process.frozen_until.max(now + span);
+        self.reschedule_all();
+    }
+
+    fn reschedule_all(&mut self) {
+        for slot in 0..self.live.len() {
+            let id = self.live[slot];
+            self.threads[id.0].slot = slot;
+            self.set_doing(id, self.threads[id.0].doing);
+        }
+    }
+
+    fn set_doing(&mut self, id: ThreadId, doing: Doing) {
+        let thread = &mut self.threads[id.0];
+        let (until, address) = match doing {
+            Doing::Running => (0, 0),
+            Doing::Sleeping { until } => (until, 0),
+            Doing::Futex { address, until } => (until.unwrap_or(u64::MAX), address),
+            Doing::Joining(_) | Doing::Exited => (u64::MAX, 0),
+        };
+        thread.doing = doing;
+        if doing != Doing::Exited {
+            self.due[thread.slot] = until.max(self.processes[thread.process.0].frozen_until);
+            self.addresses[thread.slot] = address;
         }
     }
 
@@ -224,60 +303,37 @@ impl State {
     }
 
     fn add_thread(&mut self, process: Pid, context: &'static Context) -> ThreadId {
-        let doing = Doing::Running;
-        self.threads.push(Thread { process, doing, wait: 0, timed_out: false, context });
-        let id = ThreadId(self.threads.len() - 1);
+        let (id, doing, slot) = (ThreadId(self.threads.len()), Doing::Running, self.live.len());
+        self.threads.push(Thread { process, doing, wait: 0, slot, timed_out: false, context });
         self.live.push(id);
+        self.due.push(0);
+        self.addresses.push(0);
+        self.set_doing(id, doing);
         id
     }
 
     /// Returns whether another thread can run now.
     fn has_others(&self, me: ThreadId) -> bool {
-        self.live.iter().any(|id| {
-            let thread = &self.threads[id.0];
-            *id != me
-                && thread.doing == Doing::Running
-                && self.processes[thread.process.0].frozen_until <= self.now
-        })
+        let can_run = |id: ThreadId| id != me && self.threads[id.0].doing == Doing::Running;
+        self.due.iter().zip(&self.live).any(|(due, id)| *due <= self.now && can_run(*id))
     }
 
     /// Chooses the next thread. If all threads are waiting, first moves the clock forward.
     fn choose(&mut self) -> ThreadId {
-        loop {
-            self.ready.clear();
-            let mut next = u64::MAX;
-            for id in &self.live {
-                let thread = &self.threads[id.0];
-                let until = match thread.doing {
-                    Doing::Running => 0,
-                    Doing::Sleeping { until } | Doing::Futex { until: Some(until), .. } => until,
-                    Doing::Futex { until: None, .. } | Doing::Joining(_) | Doing::Exited => {
-                        continue;
-                    }
-                };
-                let until = until.max(self.processes[thread.process.0].frozen_until);
-                if until <= self.now {
-                    self.ready.push(*id);
-                } else {
-                    next = next.min(until);
-                }
-            }
-            if !self.ready.is_empty() {
-                break;
-            }
-            if next == u64::MAX {
-                die(&format!(
-                    "deadlock, all threads are waiting for each other: {}",
-                    self.describe()
-                ));
-            }
-            self.now = next;
+        let next = self.due.iter().copied().min().unwrap_or(u64::MAX);
+        if next == u64::MAX {
+            die(&format!("deadlock, all threads are waiting for each other: {}", self.describe()));
         }
+        let now = self.now.max(next);
+        self.now = now;
+        self.ready.clear();
+        let ready = self.due.iter().zip(&self.live).filter(|(due, _)| **due <= now);
+        self.ready.extend(ready.map(|(_, id)| *id));
         let chosen = self.ready[self.random.below(self.ready.len() as u64) as usize];
         self.now += SWITCH;
         let thread = &mut self.threads[chosen.0];
         thread.timed_out = matches!(thread.doing, Doing::Futex { .. });
-        thread.doing = Doing::Running;
+        self.set_doing(chosen, Doing::Running);
         self.trace.count(self.now, chosen);
         chosen
     }
@@ -295,14 +351,10 @@ impl State {
     fn wake(&mut self, address: usize, count: i64) -> i64 {
         let mut woken = 0;
         while woken < count {
-            let waits_here = |id: &&ThreadId| match self.threads[id.0].doing {
-                Doing::Futex { address: at, .. } => at == address,
-                _ => false,
-            };
-            let first =
-                self.live.iter().filter(waits_here).min_by_key(|id| self.threads[id.0].wait);
-            let Some(first) = first.copied() else { break };
-            self.threads[first.0].doing = Doing::Running;
+            let waiting = self.addresses.iter().zip(&self.live).filter(|(at, _)| **at == address);
+            let first = waiting.map(|(_, id)| *id).min_by_key(|id| self.threads[id.0].wait);
+            let Some(first) = first else { break };
+            self.set_doing(first, Doing::Running);
             self.threads[first.0].timed_out = false;
             woken += 1;
         }
@@ -316,7 +368,7 @@ fn give_way(me: ThreadId, doing: Doing) -> bool {
         state.count_step(me);
         state.waits += 1;
         state.threads[me.0].wait = state.waits;
-        state.threads[me.0].doing = doing;
+        state.set_doing(me, doing);
         let chosen = state.choose();
         (state.threads[me.0].context, (chosen != me).then(|| state.threads[chosen.0].context))
     });
@@ -375,12 +427,15 @@ pub(super) fn spawn(parent: ThreadId, main: impl FnOnce() + 'static) -> ThreadId
 fn exit(me: ThreadId) {
     with(|state| {
         state.live.retain(|id| *id != me);
+        state.due.pop();
+        state.addresses.pop();
         for id in &state.live {
             let thread = &mut state.threads[id.0];
             if thread.doing == Doing::Joining(me) {
                 thread.doing = Doing::Running;
             }
         }
+        state.reschedule_all();
     });
     give_way(me, Doing::Exited);
 }
