@@ -20,7 +20,7 @@ import time
 from . import ROOT, report
 from .record import MEASUREMENTS
 from .report import SCENARIOS
-from .results import Results, execute, verdict
+from .results import Results, digest, execute, verdict
 
 # Each drill with the option that sets its length, and the value for `--drill-scale 1`.
 DRILLS = {
@@ -41,8 +41,9 @@ DRILLS = {
     "reclaim": ("--seconds", 120),
     "rebuild": ("--gib", 10),
     "limits": ("--seconds", 15),
+    "upgrade": ("--rounds", 1),
 }
-PARTS = ["seeds", "repeats", "crash-points", "models", "mutants", "drills", "porcupine"]
+PARTS = ["seeds", "coverage", "repeats", "crash-points", "models", "mutants", "drills", "porcupine"]
 # Seconds after which a simulation counts as stuck. One takes less than a minute.
 SEED_TIMEOUT = 1800
 # Number of seeds of each scenario whose histories are kept even if they pass.
@@ -57,16 +58,22 @@ def run_once(results, name, command, deadline):
         print(f"{name}: {verdict(results.get(name))}", flush=True)
 
 
-def run_drill(drill, scale, sim, server, deadline):
+def run_drill(drill, options, sim, server, deadline):
     option, size = DRILLS[drill]
-    arguments = f"{drill} {option} {size * scale}"
+    arguments = f"{drill} {option} {size * options.drill_scale}"
     name = f"drill {arguments}"
+    if drill == "upgrade":
+        if not options.previous:
+            return
+        name += f" --previous {digest(options.previous)}"
     if server.get(name) or time.monotonic() >= deadline:
         return
     folder = server.path(name)
     shutil.rmtree(folder, ignore_errors=True)
     command = [sys.executable, "-u", "-m", *f"drills.{arguments}".split()]
     command += ["--bin", server.program, "--sim", sim.program, "--output", folder]
+    if drill == "upgrade":
+        command += ["--previous", options.previous.absolute()]
     result = execute(command, cleans_up=True)
     saved = folder / MEASUREMENTS
     result["measurements"] = json.loads(saved.read_text()) if saved.exists() else {}
@@ -145,6 +152,9 @@ def has_result(results, history):
 def run(options, sim, server):
     deadline = time.monotonic() + 60 * options.minutes
     jobs = ["--jobs", str(options.jobs)]
+    if "coverage" in options.parts:
+        arguments = "run --seeds 1..201 --require-coverage".split()
+        run_once(sim, "coverage", [sim.program, *arguments, *jobs], deadline)
     if "repeats" in options.parts:
         arguments = "run --seeds 1..21 --seconds 10 --twice".split()
         run_once(sim, "repeats", [sim.program, *arguments, *jobs], deadline)
@@ -158,7 +168,7 @@ def run(options, sim, server):
         run_once(sim, "mutants", [sim.program, *arguments, *jobs], deadline)
     for drill in DRILLS if "drills" in options.parts else []:
         if not options.drills or any(word in drill for word in options.drills):
-            run_drill(drill, options.drill_scale, sim, server, deadline)
+            run_drill(drill, options, sim, server, deadline)
     if "seeds" in options.parts:
         counts = {scenario: count for part in options.seeds for scenario, count in part.items()}
         run_seeds(sim, counts, options.jobs, deadline)
@@ -185,6 +195,7 @@ def parse_options():
     add = parser.add_argument
     add("--bin", type=pathlib.Path, default=ROOT / "target/release/trioxide")
     add("--sim", type=pathlib.Path, help="default: trioxide-sim next to --bin")
+    add("--previous", type=pathlib.Path, help="the server from which the drill `upgrade` starts")
     add("--results", type=pathlib.Path, default=ROOT / "target/prove")
     add("--report", type=pathlib.Path, default=ROOT / "docs/durability-report.md")
     add(

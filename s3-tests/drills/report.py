@@ -113,9 +113,14 @@ def simulations(sim, entries, previous=""):
         ),
         "### Open violations",
         *(failures or ["None in these seeds."]),
+        paragraph(
+            """The checks accept one known leak: if the OM leader fails during a write of up to 64
+            KiB, its block may never be freed. See [Limits](durability.md#limits)."""
+        ),
         "### Faults, effects and checks",
         "A fault that is missing from this table was not tested.",
         table(["scenario", "event", "times", "seeds"], coverage),
+        output("### Every fault and check within 200 seeds", sim.get("coverage"), slice(2)),
         output("### Twenty seeds, each run twice", sim.get("repeats"), slice(3)),
         output(
             "### A power cut before each kind of step", sim.get("crash-points"), slice(-12, None)
@@ -131,13 +136,16 @@ def findings(entries):
         simulation from a commit that has the bug, which takes about seven minutes on two cores. The
         simulation then prints a line that begins with `VIOLATION`, and exits with status 1. Later
         violations in the output can follow from the first one. To clean up, run `git worktree remove`
-        with the new directory."""
+        with the new directory. In findings 1 to 11, the events can also depend on the program's path
+        and on the machine. Later builds have no such dependency."""
     )
     parts = ["## Violations found and fixed since the last release"]
     parts.append(introduction if entries else "None.")
     for number, entry in enumerate(entries, 1):
         folder = f"../trioxide-finding-{number}"
-        run = entry.get("shell") or f"cargo run --release -p sim -- {entry['command']}"
+        run = entry.get("shell") or "cargo run --profile {profile} -p sim -- {command}".format(
+            **entry
+        )
         commands = [
             f"git worktree add --detach {folder} {entry['commit']}",
             f"(cd {folder} && {run})",

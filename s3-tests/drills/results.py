@@ -16,7 +16,7 @@ class Results:
 
     def __init__(self, folder, program, build=None):
         self.program = program.absolute()
-        self.build = build or hashlib.sha256(program.read_bytes()).hexdigest()[:12]
+        self.build = build or digest(program)
         self.folder = folder.absolute() / f"{program.name}-{self.build}"
         self.folder.mkdir(parents=True, exist_ok=True)
         self.commit = first_commit(self.folder / "commit")
@@ -56,6 +56,11 @@ class Results:
 
     def has_failures(self):
         return not all(result["passed"] for result in self._results.values())
+
+
+def digest(program):
+    """Returns the start of a program's SHA-256, which identifies its build."""
+    return hashlib.sha256(program.read_bytes()).hexdigest()[:12]
 
 
 def first_commit(path):

@@ -10,7 +10,7 @@ import sys
 import pytest
 
 from conftest import keys_of, new_name
-from drills import ROOT, corruption, faults, partition, report
+from drills import ROOT, corruption, faults, partition, report, upgrade
 from drills.results import Results
 from harness import virtual_disk
 from harness.registers import MAX_OPERATIONS, body
@@ -64,6 +64,13 @@ def test_a_cluster_under_load_survives_network_partitions(tmp_path):
 def test_members_with_damaged_logs_and_tables_exit_and_join_again(tmp_path, record):
     with corruption.started(tmp_path, binary(), record) as drill:
         corruption.damage_members(drill, 2)
+
+
+@pytest.mark.cluster
+@pytest.mark.timeout(900)
+@pytest.mark.xdist_group("cluster")
+def test_a_rolling_restart_fails_no_request_and_survives_an_interruption(tmp_path, record):
+    upgrade.run(tmp_path, binary(), binary(), record, interrupts=["om"], clients=2)
 
 
 def wait_for_operations(registers, count):
@@ -141,11 +148,11 @@ def test_prove_resumes_and_lists_failed_seeds(tmp_path):
 def test_the_report_has_the_commands_that_repeat_a_finding(tmp_path):
     path = tmp_path / "findings.toml"
     path.write_text(
-        '[[finding]]\ncommit = "abc123"\ncommand = "one --seed 7"\n'
+        '[[finding]]\ncommit = "abc123"\nprofile = "sim"\ncommand = "one --seed 7"\n'
         'violation = "A stale read."\ncause = "A lease."\nfix = "No lease."\n'
     )
     commands = report.findings(report.read_findings(path))[-1]
     assert "git worktree add --detach ../trioxide-finding-1 abc123\n" in commands
-    assert "cargo run --release -p sim -- one --seed 7" in commands
+    assert "cargo run --profile sim -p sim -- one --seed 7" in commands
     # The real file must have all fields, too.
     report.findings(report.read_findings(report.FINDINGS))
