@@ -6,7 +6,8 @@ SHELL := /bin/bash
 	cluster-stop bench s3-tests fuzz sim sim-mutants drill-kill drill-power-cut drill-failover \
 	drill-leader drill-outages drill-catchup venv release image image-minio test-image test-chart \
 	test-applications packages test-packages docs bench-hadoop drill-partition drill-faults drill-programs \
-	prove sim-program dist models drill-corruption drill-reclaim drill-rebuild drill-limits
+	prove sim-program dist models drill-corruption drill-reclaim drill-rebuild drill-limits \
+	drill-upgrade
 
 PYTHON ?= python3
 # Data directories of `make run` and `make cluster`.
@@ -45,8 +46,10 @@ TARGET := $(abspath $(or $(CARGO_TARGET_DIR),target))
 DEV := $(TARGET)/debug/trioxide
 RELEASE := $(TARGET)/release/trioxide
 SHIPPED := $(TARGET)/$(PROFILE)/trioxide
-SIM := $(TARGET)/release/trioxide-sim
+SIM := $(TARGET)/sim/trioxide-sim
 VENV := .venv/bin/python
+# Keeps the names of functions, which the benchmark needs to count allocations.
+KEEP_NAMES := --config 'profile.release.package.server.strip="debuginfo"'
 
 # Reports that a target lacks a program. With REQUIRE_TOOLS, which CI sets, the target fails.
 skip = echo 'make $@: SKIPPED, because $(1)'; test -z '$(REQUIRE_TOOLS)'
@@ -87,6 +90,7 @@ help:
 	@echo '  make drill-faults  cause clock jumps, failed syncs, flipped bits and full disks in a cluster'
 	@echo '  make drill-corruption | drill-reclaim | drill-rebuild | drill-limits'
 	@echo '                     damage stored bytes, count freed blocks, time a repair, slow down a disk'
+	@echo "  make drill-upgrade upgrade a cluster under load; DRILL_ARGS='--previous BINARY'"
 	@echo '  make models        compare the namespace and the block store with models, in 20,000 sequences'
 	@echo '  make drill-outages measure how long writes stop after a partition and on a full disk'
 	@echo '  make prove         run simulations and drills, and write docs/durability-report.md; can be resumed'
@@ -97,8 +101,10 @@ help:
 console:
 	@server/console/scripts/build.sh
 
+# With huge pages, the compiler needs about 4% less CPU time.
+release: export MALLOC_CONF = thp:always,metadata_thp:always
 release:
-	@test -x $(RELEASE) || echo 'The first build compiles about 230 libraries and takes 10 to 20 minutes on two slow cores.'
+	@test -x $(RELEASE) || echo 'The first build compiles about 230 libraries and takes 5 to 10 minutes on two cores.'
 	@$(MAKE) --no-print-directory console
 	cargo build --release --locked -p server
 
@@ -149,7 +155,7 @@ cluster-stop:
 	$(PYTHON) deploy/cluster/cluster.py --dir $(CLUSTER) --bin $(RELEASE) down
 
 bench:
-	cargo build --release --locked -p server -p bench
+	cargo build --release --locked -p server -p bench $(KEEP_NAMES)
 	$(TARGET)/release/trioxide-bench $(BENCH_ARGS)
 
 bench-hadoop: venv
@@ -258,15 +264,14 @@ fuzz:
 		cargo +nightly fuzz run $$name fuzz/corpus/$$name fuzz/seeds/$$name -- -max_total_time=$(FUZZ_SECONDS) -max_len=4096; \
 	done
 
-# A debug build of the simulation is ten times slower. Selecting the server too gives the libraries
-# the same features as in `make release`, so both use the same compiled libraries.
+# A debug build of the simulation is ten times slower.
 sim-program:
-	cargo build --release --locked -p server -p sim --bin trioxide-sim
+	cargo build --profile sim --locked -p sim
 
 # The last command checks that runs can be repeated.
 sim: sim-program
 	$(SIM) run --seeds $(SIM_SEEDS) --require-coverage --scenario cluster
-	$(SIM) run --seeds 1..41 --scenario raft
+	$(SIM) run --seeds 1..41 --require-coverage --scenario raft
 	$(SIM) crash-points
 	$(SIM) run --seeds 1..21 --seconds 5 --twice
 
@@ -285,13 +290,14 @@ models:
 prove: drill-programs
 	cd s3-tests && ../$(VENV) -m drills.prove --bin $(RELEASE) --results $(TARGET)/prove $(PROVE_ARGS)
 
-# The drills check their histories with the simulation's checker.
+# The drills check their histories with the simulation, which they expect next to the server.
 drill-programs: venv release sim-program
+	cp --remove-destination $(SIM) $(TARGET)/release/
 
 drill-faults: drill-programs
 	cd s3-tests && ../$(VENV) -m drills.faults --bin $(RELEASE) $(DRILL_ARGS)
 
-drill-corruption drill-reclaim drill-rebuild drill-limits: drill-%: drill-programs
+drill-corruption drill-reclaim drill-rebuild drill-limits drill-upgrade: drill-%: drill-programs
 	cd s3-tests && ../$(VENV) -m drills.$* --bin $(RELEASE) $(DRILL_ARGS)
 
 drill-partition: drill-programs
