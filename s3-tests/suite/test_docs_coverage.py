@@ -67,7 +67,12 @@ COMMANDS_NOT_RUN = {
         "kubectl ": KUBERNETES,
         "trioxide admin status": KUBERNETES,
     },
-    "performance": {"make bench": BUILDS, "make dist": BUILDS, "rustup component add": BUILDS},
+    "performance": {
+        "cargo build": BUILDS,
+        "make bench": BUILDS,
+        "make dist": BUILDS,
+        "rustup component add": BUILDS,
+    },
     "selftest": {
         "ssh server1": POWER,
         "trioxide selftest --data /mnt/disk1 --last-seen": POWER,
