@@ -80,6 +80,24 @@ def test_a_damaged_byte_affects_only_its_object(new_server):
     assert any("bucket/k3" in problem for problem in problems(server))
 
 
+@pytest.mark.parametrize(
+    "log_format, span",
+    [("text", "request{{id={}}}"), ("json", '"span":{{"id":"{}","name":"request"}}')],
+)
+def test_the_log_line_of_a_failed_read_has_the_request_id(new_server, log_format, span):
+    server = new_server(env={"TRIOXIDE_LOG_FORMAT": log_format})
+    server.start().wait_ready()
+    s3, body = boto(server.endpoint, keys_of(ALICE), retries=8), os.urandom(100_000)
+    s3.create_bucket(Bucket="bucket")
+    s3.put_object(Bucket="bucket", Key="k", Body=body)
+    flip_bit(server.data, body[:64])
+    with pytest.raises(ClientError) as failed:
+        boto(server.endpoint, keys_of(ALICE)).get_object(Bucket="bucket", Key="k")
+    wanted = span.format(failed.value.response["ResponseMetadata"]["RequestId"])
+    lines = [line for line in server.log.read_text().splitlines() if "cannot read an obj" in line]
+    assert any(wanted in line for line in lines), lines
+
+
 def test_temporary_read_errors_lose_no_data(new_server, tmp_path):
     faults = Faults(tmp_path / "faults")
     server = new_server(config=SMALL_CONTAINERS, env=faults.env)

@@ -6,6 +6,7 @@
 
 mod call_metrics;
 mod clock;
+mod current_request;
 mod entropy;
 mod latest;
 mod mounts;
@@ -16,6 +17,7 @@ mod shutdown;
 
 pub use call_metrics::{CallMetricNames, CallMetrics};
 pub use clock::{Clock, ManualClock, SystemClock};
+pub use current_request::{ForRequest, current_request, for_request};
 pub use entropy::{Entropy, SeededEntropy, SystemEntropy};
 pub use latest::RecentRequests;
 pub use mounts::{Mount, find_mount, missing_mount};

@@ -85,7 +85,7 @@ const EDGES: &[(&str, &[&str])] = &[
         ],
     ),
     ("server-membership", &["types", "runtime", "rpc", "raft-node"]),
-    ("server-process", &[]),
+    ("server-process", &["runtime"]),
     ("server-config", &["types", "runtime", "raft-node", "om-api"]),
     (
         "server-cli",

@@ -87,7 +87,11 @@ impl RequestId {
 
 impl fmt::Display for RequestId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:016X}{:016X}", self.high, self.low)
+        // Every response has this id, so avoid the slow padding of `{:032X}`.
+        let digits: [u8; 32] = std::array::from_fn(|at| {
+            b"0123456789ABCDEF"[(self.to_u128() >> (124 - 4 * at)) as usize & 15]
+        });
+        f.write_str(str::from_utf8(&digits).map_err(|_| fmt::Error)?)
     }
 }
 

@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 
 use http_body::{Body, Frame, SizeHint};
+use memchr::memchr_iter;
 use parking_lot::Mutex;
 
 /// Request head size at which hyper responds with status 431. It is well above our own header
@@ -89,7 +90,9 @@ impl Traffic {
         let from = head.bytes.len().saturating_sub(3);
         let room = (MAX_HEAD_BYTES + 1).saturating_sub(head.bytes.len());
         head.bytes.extend_from_slice(&bytes[..bytes.len().min(room)]);
-        if let Some(end) = head.bytes[from..].windows(4).position(|four| four == b"\r\n\r\n") {
+        let unsearched = &head.bytes[from..];
+        let is_end = |at: &usize| unsearched[*at..].starts_with(b"\r\n\r\n");
+        if let Some(end) = memchr_iter(b'\r', unsearched).find(is_end) {
             head.bytes.truncate(from + end + 2);
             head.is_whole = true;
         }
@@ -101,7 +104,8 @@ impl Traffic {
         let head = self.head.lock();
         let frames =
             |line: &&[u8]| names(line, b"transfer-encoding") || names(line, b"content-length");
-        head.is_whole && head.bytes.split(|byte| *byte == b'\n').filter(frames).nth(1).is_some()
+        let lines = memchr_iter(b'\n', &head.bytes).map(|end| &head.bytes[end + 1..]);
+        head.is_whole && lines.filter(frames).nth(1).is_some()
     }
 
     /// Calls `read` with the most recent request head and whether it was fully received.

@@ -7,9 +7,8 @@ use std::task::{Context, Poll};
 use axum::extract::Request;
 use axum::response::Response;
 use http::{HeaderValue, header};
+use runtime::{ForRequest, for_request};
 use tower::{Layer, Service};
-use tracing::instrument::Instrumented;
-use tracing::{Instrument, info_span};
 
 use super::{ChangedResponse, ResponseChange};
 use crate::context::Shared;
@@ -40,7 +39,7 @@ where
 {
     type Response = Response;
     type Error = Infallible;
-    type Future = ChangedResponse<Instrumented<S::Future>, NameResponse>;
+    type Future = ChangedResponse<ForRequest<S::Future>, NameResponse>;
 
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
         self.inner.poll_ready(cx)
@@ -49,8 +48,8 @@ where
     fn call(&mut self, mut request: Request) -> Self::Future {
         let exchange = Exchange::start(&self.shared, &request);
         request.extensions_mut().insert(Arc::clone(&exchange));
-        let span = info_span!("request", id = %exchange.request_id);
-        ChangedResponse::new(self.inner.call(request).instrument(span), NameResponse(exchange))
+        let response = for_request(exchange.ids.request(), self.inner.call(request));
+        ChangedResponse::new(response, NameResponse(exchange))
     }
 }
 

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
+use tracing::{Event, Subscriber, error_span, span};
 use tracing_subscriber::Layer;
 use tracing_subscriber::filter::{ParseError, Targets};
-use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::layer::{Context, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
 
 #[derive(Debug, thiserror::Error)]
@@ -37,10 +38,29 @@ pub fn start(level: Option<&str>, format: LogFormat) -> Result<PrometheusHandle,
             lines.with_ansi(std::io::IsTerminal::is_terminal(&std::io::stderr())).boxed()
         }
     };
-    tracing_subscriber::registry().with(lines).with(filter).init();
+    tracing_subscriber::registry().with(WithRequestId(lines)).with(filter).init();
     let handle = PrometheusBuilder::new().with_recommended_naming(true).install_recorder()?;
     count_panics();
     Ok(handle)
+}
+
+/// Adds the id of the [current request](runtime::current_request) to each log line, as a span.
+struct WithRequestId<L>(L);
+
+impl<S: Subscriber, L: Layer<S>> Layer<S> for WithRequestId<L> {
+    fn on_new_span(&self, span: &span::Attributes<'_>, id: &span::Id, context: Context<'_, S>) {
+        self.0.on_new_span(span, id, context);
+    }
+
+    fn on_record(&self, id: &span::Id, values: &span::Record<'_>, context: Context<'_, S>) {
+        self.0.on_record(id, values, context);
+    }
+
+    fn on_event(&self, event: &Event<'_>, context: Context<'_, S>) {
+        let span = |id| error_span!(target: "gateway", "request", %id).entered();
+        let _request = runtime::current_request().map(span);
+        self.0.on_event(event, context);
+    }
 }
 
 /// Counts panics across all threads and tasks. The process survives most of them, so nothing else
