@@ -108,8 +108,8 @@ def simulations(sim, entries, previous=""):
         table([*head, "acknowledged operations", "simulated seconds"], summary),
         paragraph(
             """Operations, seconds and events are counted only in the seeds that passed. Each
-            commit produces other events from the same seed. The rest of this page is about the last
-            commit in the table, except for the violations."""
+            commit produces other events from the same seed. The rest of this page is about the two
+            programs at the top, except for the violations."""
         ),
         "### Open violations",
         *(failures or ["None in these seeds."]),
