@@ -19,7 +19,8 @@ const BATCH: usize = 512 << 10;
 /// Maximum number of pieces in a batch. Each piece can keep a whole read buffer in memory.
 const MAX_PIECES: usize = 32;
 
-/// Limits the number of uploads that use a second core, and with it the memory of their batches.
+/// Limits the number of uploads that use a second core. This also bounds the memory of their
+/// batches, which the upload memory pool does not count.
 #[derive(Debug)]
 pub(crate) struct SpareCores(Arc<Semaphore>);
 

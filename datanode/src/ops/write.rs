@@ -20,7 +20,8 @@ use crate::shared::Inner;
 
 /// Number of bytes that are collected for one file write. Each write wakes a thread.
 const SLICE: usize = 512 << 10;
-/// Maximum time that received bytes wait for more. The sender may need their memory to send more.
+/// Timeout for filling a slice. A gateway in this process may be unable to send more until the
+/// received bytes have been written and freed.
 const LINGER: Duration = Duration::from_millis(5);
 
 pub(crate) async fn run(
