@@ -7,7 +7,7 @@ SHELL := /bin/bash
 	drill-leader drill-outages drill-catchup venv release image image-minio test-image test-chart \
 	test-applications packages test-packages docs bench-hadoop drill-partition drill-faults drill-programs \
 	prove sim-program dist models drill-corruption drill-reclaim drill-rebuild drill-limits \
-	drill-upgrade
+	drill-upgrade drill-decommission
 
 PYTHON ?= python3
 # Data directories of `make run` and `make cluster`.
@@ -91,6 +91,8 @@ help:
 	@echo '  make drill-corruption | drill-reclaim | drill-rebuild | drill-limits'
 	@echo '                     damage stored bytes, count freed blocks, time a repair, slow down a disk'
 	@echo "  make drill-upgrade upgrade a cluster under load; DRILL_ARGS='--previous BINARY'"
+	@echo '  make drill-decommission'
+	@echo '                     remove a datanode from a cluster under load'
 	@echo '  make models        compare the namespace and the block store with models, in 20,000 sequences'
 	@echo '  make drill-outages measure how long writes stop after a partition and on a full disk'
 	@echo '  make prove         run simulations and drills, and write docs/durability-report.md; can be resumed'
@@ -297,7 +299,8 @@ drill-programs: venv release sim-program
 drill-faults: drill-programs
 	cd s3-tests && ../$(VENV) -m drills.faults --bin $(RELEASE) $(DRILL_ARGS)
 
-drill-corruption drill-reclaim drill-rebuild drill-limits drill-upgrade: drill-%: drill-programs
+drill-corruption drill-reclaim drill-rebuild drill-limits drill-upgrade \
+		drill-decommission: drill-%: drill-programs
 	cd s3-tests && ../$(VENV) -m drills.$* --bin $(RELEASE) $(DRILL_ARGS)
 
 drill-partition: drill-programs

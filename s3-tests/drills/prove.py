@@ -42,6 +42,7 @@ DRILLS = {
     "rebuild": ("--gib", 10),
     "limits": ("--seconds", 15),
     "upgrade": ("--rounds", 1),
+    "decommission": ("--rounds", 1),
 }
 PARTS = ["seeds", "coverage", "repeats", "crash-points", "models", "mutants", "drills", "porcupine"]
 # Seconds after which a simulation counts as stuck. One takes less than a minute.

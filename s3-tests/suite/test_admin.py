@@ -625,6 +625,8 @@ ROUTES = [
     ("POST", "om/transfer", ""),
     ("POST", "scm/transfer", ""),
     ("DELETE", "scm/safe-mode", ""),
+    ("POST", "datanodes/decommission", "datanode=1"),
+    ("DELETE", "datanodes/decommission", "datanode=1"),
     ("PUT", "kms/keys", "name=taken"),
     ("POST", "iam", f"Action=ListUsers&AccountId={BOB.account}"),
 ]

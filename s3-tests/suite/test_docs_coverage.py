@@ -67,6 +67,9 @@ COMMANDS_NOT_RUN = {
         "kubectl ": KUBERNETES,
         "trioxide admin status": KUBERNETES,
     },
+    "operations": {
+        "trioxide admin datanode": "needs a fourth datanode; the drill `decommission` has one",
+    },
     "performance": {
         "cargo build": BUILDS,
         "make bench": BUILDS,

@@ -10,7 +10,7 @@ import sys
 import pytest
 
 from conftest import keys_of, new_name
-from drills import ROOT, corruption, faults, partition, report, upgrade
+from drills import ROOT, corruption, decommission, faults, partition, report, upgrade
 from drills.results import Results
 from harness import virtual_disk
 from harness.registers import MAX_OPERATIONS, body
@@ -71,6 +71,13 @@ def test_members_with_damaged_logs_and_tables_exit_and_join_again(tmp_path, reco
 @pytest.mark.xdist_group("cluster")
 def test_a_rolling_restart_fails_no_request_and_survives_an_interruption(tmp_path, record):
     upgrade.run(tmp_path, binary(), binary(), record, interrupts=["om"], clients=2)
+
+
+@pytest.mark.cluster
+@pytest.mark.timeout(900)
+@pytest.mark.xdist_group("cluster")
+def test_a_datanode_is_decommissioned_without_losing_a_copy(tmp_path, record):
+    decommission.run(tmp_path, binary(), record, clients=2)
 
 
 def wait_for_operations(registers, count):

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 
 use scm_api::token::{TokenKey, TokenKeys};
 use scm_api::{
-    ContainerReport, ContainerState, DatanodeState, DiskReport, Heartbeat, PipelineState,
-    ReplicaState,
+    ContainerReport, ContainerState, DatanodeState, DiskReport, Heartbeat, OperationalState,
+    PipelineState, ReplicaState,
 };
 use scm_core::cluster_view::{
     Health, HeartbeatReport, Replica, ReplicaPhase, Scope, Service, Space,
 };
-use scm_core::rows::{ContainerPhase, DatanodeRow, PipelinePhase, TokenKeyRow};
+use scm_core::rows::{ContainerPhase, DatanodeRow, DecommissionPhase, PipelinePhase, TokenKeyRow};
 use types::{ContainerId, DatanodeId};
 
 pub(crate) fn heartbeat_report(heartbeat: &Heartbeat) -> HeartbeatReport {
@@ -80,6 +80,14 @@ pub(crate) fn datanode_state(health: Health) -> DatanodeState {
         Health::Healthy => DatanodeState::Healthy,
         Health::Stale => DatanodeState::Stale,
         Health::Dead => DatanodeState::Dead,
+    }
+}
+
+pub(crate) fn operational_state(phase: Option<DecommissionPhase>) -> OperationalState {
+    match phase {
+        None => OperationalState::InService,
+        Some(DecommissionPhase::Draining) => OperationalState::Decommissioning,
+        Some(DecommissionPhase::Finished) => OperationalState::Decommissioned,
     }
 }
 

@@ -216,6 +216,13 @@ impl Scm for TestScm {
     ) -> Result<ContainerPage, CallError<Never>> {
         Err(not_here())
     }
+    async fn decommission(
+        &self,
+        _: CallContext,
+        _: scm_api::Decommission,
+    ) -> Result<(), CallError<scm_api::DecommissionRejected>> {
+        Err(not_here())
+    }
     async fn leave_safe_mode(&self, _: CallContext, (): ()) -> Result<(), CallError<Never>> {
         Err(not_here())
     }

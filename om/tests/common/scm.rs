@@ -11,7 +11,7 @@ use types::*;
 
 #[derive(Debug, Default)]
 pub(crate) struct FakeScm {
-    leased: AtomicU64,
+    pub(crate) leased: AtomicU64,
     pub(crate) leases: AtomicU64,
     pub(crate) is_away: AtomicBool,
     pub(crate) is_full: AtomicBool,
@@ -157,6 +157,14 @@ impl Scm for FakeScm {
         _: CallContext,
         _: ContainerPageRequest,
     ) -> Result<ContainerPage, CallError<Never>> {
+        Err(CallError::unavailable("the OM never makes this call"))
+    }
+
+    async fn decommission(
+        &self,
+        _: CallContext,
+        _: scm_api::Decommission,
+    ) -> Result<(), CallError<scm_api::DecommissionRejected>> {
         Err(CallError::unavailable("the OM never makes this call"))
     }
 

@@ -34,6 +34,67 @@ pub struct DatanodeInfo {
     pub containers: u64,
     #[n(7)]
     pub pipelines: Vec<PipelineId>,
+    #[n(8)]
+    #[cbor(default)]
+    pub operational_state: OperationalState,
+}
+
+/// Role that an administrator has given a datanode. Ozone calls it `NodeOperationalState`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Encode, Decode)]
+#[cbor(index_only)]
+pub enum OperationalState {
+    #[default]
+    #[n(0)]
+    InService,
+    /// The datanode's replicas are moving to other datanodes.
+    #[n(1)]
+    Decommissioning,
+    /// The datanode can be switched off.
+    #[n(2)]
+    Decommissioned,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct Decommission {
+    /// Name or id of the datanode.
+    #[n(0)]
+    pub datanode: String,
+    #[n(1)]
+    pub action: DecommissionAction,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
+#[cbor(index_only)]
+pub enum DecommissionAction {
+    #[n(0)]
+    Start,
+    /// Returns the datanode to service.
+    #[n(1)]
+    Cancel,
+    /// Gives up a dead datanode immediately, even if it has the last copy of some blocks.
+    #[n(2)]
+    Force,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, thiserror::Error)]
+pub enum DecommissionRejected {
+    #[n(0)]
+    #[error("no datanode has this name or id")]
+    NoSuchDatanode,
+    #[n(1)]
+    #[error("several datanodes have this name; use the id")]
+    AmbiguousName,
+    #[n(2)]
+    #[error("only {left} datanodes would be left for {copies} copies; add a datanode first")]
+    TooFewDatanodes {
+        #[n(0)]
+        left: u64,
+        #[n(1)]
+        copies: u64,
+    },
+    #[n(3)]
+    #[error("only a dead datanode can be decommissioned by force; stop it first")]
+    NotDead,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]

@@ -12,8 +12,9 @@ pub mod token;
 
 pub use admin::{
     ContainerInfo, ContainerPage, ContainerPageRequest, ContainerState, DatanodeClock,
-    DatanodeInfo, DatanodeState, PipelineInfo, PipelineState, SafeMode, ScmOverview,
-    TransferLeadership, TransferRejected,
+    DatanodeInfo, DatanodeState, Decommission, DecommissionAction, DecommissionRejected,
+    OperationalState, PipelineInfo, PipelineState, SafeMode, ScmOverview, TransferLeadership,
+    TransferRejected,
 };
 pub use blocks::{
     BlockRange, ContainerLocation, ContainerLocations, DeleteBlocks, LeaseBlocks, LeaseRejected,
@@ -57,5 +58,8 @@ rpc::service! {
         24 leave_safe_mode(()) -> (), rejects Never, from [Admin];
         25 roles(()) -> RaftStatus, rejects Never, from [Admin];
         26 transfer_leadership(TransferLeadership) -> (), rejects TransferRejected, from [Admin];
+        /// Starts to move all replicas off a datanode, or cancels this. `datanodes` shows the
+        /// progress.
+        27 decommission(Decommission) -> (), rejects DecommissionRejected, from [Admin];
     }
 }

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use types::{ContainerId, DatanodeId, Millis, PipelineId};
 
-use crate::rows::{DatanodeRow, superseded};
+use crate::rows::{DatanodeRow, DecommissionPhase, superseded};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HealthPolicy {
@@ -306,15 +306,18 @@ impl ClusterView {
             // registration or since this member became the leader, whichever is later.
             let last =
                 if state.incarnation.is_some() { state.last } else { state.last.max(self.began) };
-            let is_superseded = superseded.contains(id);
             let health = match health(self.policy, self.now, last) {
-                _ if is_superseded => Health::Dead,
                 Health::Healthy if !state.reported_in_full => Health::Stale,
                 health => health,
             };
+            let is_decommissioned = row.decommission == Some(DecommissionPhase::Finished);
+            let is_retired =
+                superseded.contains(id) || is_decommissioned && health != Health::Healthy;
+            let health = if is_retired { Health::Dead } else { health };
             let node = Node {
                 health,
-                is_superseded,
+                is_retired,
+                decommission: row.decommission,
                 dead_for: if health == Health::Dead {
                     Millis(self.now.0.saturating_sub(last.0))
                 } else {
@@ -352,10 +355,13 @@ fn health(policy: HealthPolicy, now: Millis, last: Millis) -> Health {
 /// Datanode state used for planning.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Node {
-    /// `Healthy` requires a recent heartbeat and a full report. A datanode is also `Dead` if
-    /// another one was registered later with the same endpoint (superseded).
+    /// `Healthy` requires a recent heartbeat and a full report. A retired datanode is `Dead`.
     pub health: Health,
-    pub is_superseded: bool,
+    /// Whether the datanode is gone and not expected back. Either another one has registered with
+    /// its endpoint (superseded), or it is decommissioned and silent.
+    pub is_retired: bool,
+    /// `None` if the datanode is in service.
+    pub decommission: Option<DecommissionPhase>,
     /// How long a dead datanode has been silent; zero for other datanodes.
     pub dead_for: Millis,
     pub rack: Option<String>,
@@ -401,10 +407,16 @@ impl Nodes {
         self.health(datanode) == Health::Dead
     }
 
-    pub fn healthy(&self) -> impl Iterator<Item = (DatanodeId, &Node)> {
+    /// Whether the datanode is being decommissioned, or has been.
+    pub fn is_leaving(&self, datanode: DatanodeId) -> bool {
+        self.0.get(&datanode).is_some_and(|node| node.decommission.is_some())
+    }
+
+    /// Returns the datanodes that may get new pipelines and replicas.
+    pub fn available(&self) -> impl Iterator<Item = (DatanodeId, &Node)> {
         self.0
             .iter()
-            .filter(|(_, node)| node.health == Health::Healthy)
+            .filter(|(_, node)| node.health == Health::Healthy && node.decommission.is_none())
             .map(|(id, node)| (*id, node))
     }
 
@@ -414,8 +426,8 @@ impl Nodes {
         self.0.values().all(|node| node.reported_in_full || node.health == Health::Dead)
     }
 
-    /// Returns the number of datanodes in this state, excluding superseded ones.
+    /// Returns the number of datanodes in this state, excluding retired ones.
     pub fn count(&self, health: Health) -> usize {
-        self.0.values().filter(|node| node.health == health && !node.is_superseded).count()
+        self.0.values().filter(|node| node.health == health && !node.is_retired).count()
     }
 }

@@ -1,17 +1,18 @@
 //! Restores missing replicas and removes surplus ones. Datanodes receive the commands in heartbeat
-//! replies.
+//! replies. This also drains datanodes that are being decommissioned.
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use runtime::{PassError, PassStatus, Reconcile, Requeue};
 use scm_core::cluster_view::{Health, Nodes};
-use scm_core::commands::{AdoptContainers, LostContainer};
+use scm_core::commands::{AdoptContainers, LostContainer, SetDecommission};
+use scm_core::plan::decommission::plan_finished;
 use scm_core::plan::repairs::{Repair, RepairPlan, ReplicationSummary, plan_repairs};
-use scm_core::rows::{DatanodeRow, PipelinePhase, PipelineRow, all};
+use scm_core::rows::{DatanodeRow, DecommissionPhase, PipelinePhase, PipelineRow, all};
 use serde::Serialize;
 use tracing::{info, warn};
-use types::Timestamp;
+use types::{DatanodeId, Timestamp};
 
 use crate::leader::SafeMode;
 use crate::log::pass_fault;
@@ -19,6 +20,13 @@ use crate::service::ScmService;
 use crate::wakeups;
 
 pub(super) struct ReplicaRepair(pub(super) Arc<ScmService>);
+
+struct Planned {
+    plan: RepairPlan,
+    /// Number of repairs that datanodes have not finished yet.
+    underway: usize,
+    drained: Vec<DatanodeId>,
+}
 
 #[derive(Debug, Serialize)]
 pub(super) struct RepairReport {
@@ -44,7 +52,7 @@ impl Reconcile for ReplicaRepair {
         // leader removes others.
         scm.leader().with(|_| ())?;
         scm.log().barrier().await?;
-        let (plan, underway) = self.plan()?;
+        let Planned { plan, underway, drained } = self.plan()?;
         for (container, datanode, repair) in &plan.begun {
             match repair {
                 Repair::Copy => info!(%container, %datanode, "copying a replica"),
@@ -63,6 +71,12 @@ impl Reconcile for ReplicaRepair {
         let begun = plan.begun.len();
         count_begun(&plan);
         self.adopt(plan.lost).await?;
+        for datanode in drained {
+            let finish = SetDecommission { datanode, phase: Some(DecommissionPhase::Finished) };
+            if scm.log().carry_out(finish).await? {
+                info!(%datanode, "datanode is decommissioned and can be switched off");
+            }
+        }
         let requeue = if begun >= scm.config().repairs().per_pass {
             Requeue::Now
         } else {
@@ -100,7 +114,7 @@ impl ReplicaRepair {
         Ok(())
     }
 
-    fn plan(&self) -> Result<(RepairPlan, usize), PassError> {
+    fn plan(&self) -> Result<Planned, PassError> {
         let scm = &*self.0;
         scm.leader()
             .with(|state| {
@@ -108,7 +122,8 @@ impl ReplicaRepair {
                     let nodes = state.view.nodes(&all::<DatanodeRow>(tables)?);
                     show(&nodes, &all::<PipelineRow>(tables)?);
                     if state.safe_mode != SafeMode::Off {
-                        return Ok((RepairPlan::default(), state.underway.len()));
+                        let (plan, underway) = (RepairPlan::default(), state.underway.len());
+                        return Ok(Planned { plan, underway, drained: Vec::new() });
                     }
                     let plan = plan_repairs(
                         tables,
@@ -118,7 +133,18 @@ impl ReplicaRepair {
                         scm.config().repairs(),
                     )?;
                     show_containers(plan.summary);
-                    Ok((plan, state.underway.len()))
+                    let has_failed_disk = |datanode| {
+                        let last = state.last_heartbeats.get(&datanode);
+                        last.is_some_and(|last| last.disks.iter().any(|disk| disk.failed.is_some()))
+                    };
+                    let drained = plan_finished(
+                        tables,
+                        &nodes,
+                        &state.underway,
+                        &plan.summary,
+                        has_failed_disk,
+                    )?;
+                    Ok(Planned { plan, underway: state.underway.len(), drained })
                 })
             })?
             .map_err(pass_fault)

@@ -13,14 +13,16 @@ use scm_core::plan::repairs::{ReplicationSummary, replica_health};
 use scm_core::plan::safe_mode::SafeModeCondition;
 use scm_core::rows::{
     ClusterRow, ContainerPhase, ContainerRow, DatanodeRow, PipelinePhase, PipelineRow, ScanControl,
-    all, for_each_row,
+    all, for_each_row, superseded,
 };
 use tables::{ReadTables, StorageFault};
 use tracing::warn;
 use types::{ContainerId, DatanodeId};
 
 use super::ScmService;
-use crate::convert::{container_state, datanode_state, pipeline_state, replica_state};
+use crate::convert::{
+    container_state, datanode_state, operational_state, pipeline_state, replica_state,
+};
 use crate::leader::{LeaderState, SafeMode};
 use crate::log::storage_fault;
 use crate::wakeups::wake;
@@ -91,6 +93,7 @@ impl ScmService {
                     id,
                     name: row.name,
                     state: datanode_state(nodes.health(id)),
+                    operational_state: operational_state(row.decommission),
                     data_endpoint: row.data_endpoint,
                     last_heartbeat: last_heartbeats
                         .and_then(|last_heartbeats| last_heartbeats.last),
@@ -105,7 +108,11 @@ impl ScmService {
                         .collect(),
                 }
             };
-            Ok(all::<DatanodeRow>(tables)?.into_iter().map(info).collect())
+            let mut rows = all::<DatanodeRow>(tables)?;
+            // The phase of an old row would be mistaken for that of the datanode which replaced it.
+            let superseded = superseded(&rows);
+            rows.retain(|(id, row)| row.decommission.is_none() || !superseded.contains(id));
+            Ok(rows.into_iter().map(info).collect())
         })
     }
 

@@ -3,6 +3,7 @@
 mod admin;
 mod blocks;
 mod datanodes;
+mod decommission;
 mod enrollment;
 
 use std::sync::Arc;
@@ -15,9 +16,9 @@ use runtime::{Clock, Entropy, ReconcileStatus, Reconcilers, Shutdown};
 use scm_api::token::TokenKeys;
 use scm_api::{
     ContainerLocations, ContainerPage, ContainerPageRequest, DatanodeInfo, DatanodeRegistered,
-    DeleteBlocks, Heartbeat, HeartbeatRejected, HeartbeatReply, LeaseBlocks, LeaseRejected,
-    LeasedBlocks, LocateContainers, PipelineInfo, RegisterDatanode, RegisterRejected, Scm,
-    ScmOverview, TransferLeadership, TransferRejected,
+    Decommission, DecommissionRejected, DeleteBlocks, Heartbeat, HeartbeatRejected, HeartbeatReply,
+    LeaseBlocks, LeaseRejected, LeasedBlocks, LocateContainers, PipelineInfo, RegisterDatanode,
+    RegisterRejected, Scm, ScmOverview, TransferLeadership, TransferRejected,
 };
 use types::RaftStatus;
 
@@ -243,5 +244,14 @@ impl Scm for ScmService {
     ) -> Result<(), CallError<TransferRejected>> {
         self.ready(&cx).await?;
         self.transfer(request, cx.deadline.min(Instant::now() + TRANSFER_TIMEOUT)).await
+    }
+
+    async fn decommission(
+        &self,
+        cx: CallContext,
+        request: Decommission,
+    ) -> Result<(), CallError<DecommissionRejected>> {
+        self.ready(&cx).await?;
+        self.set_decommission(request).await
     }
 }

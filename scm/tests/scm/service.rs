@@ -12,10 +12,12 @@ use raft_node::NoPeers;
 use rpc::{CallContext, CallError, NotApplied, Peer, PeerRole};
 use runtime::{Clock, ManualClock, SeededEntropy};
 use scm::{AuthorityParts, Config, TokenKeySettings};
+use scm_api::DecommissionAction::{self, Cancel, Force, Start};
 use scm_api::token::{Access, BlockToken, Target};
 use scm_api::{
-    ContainerState, DatanodeState, DeleteBlocks, HeartbeatRejected, LeaseRejected,
-    LocateContainers, RegisterRejected, ReplicaState, Scm,
+    ContainerState, DatanodeState, Decommission, DecommissionRejected, DeleteBlocks,
+    HeartbeatRejected, LeaseRejected, LocateContainers, OperationalState, RegisterRejected,
+    ReplicaState, Scm,
 };
 use types::{BlockId, ClusterId, DatanodeId, MemberId, Millis, RaftRole, Replication, Timestamp};
 
@@ -206,6 +208,72 @@ async fn full_storage_is_reported_even_if_full_disks_have_stopped_the_pipelines(
     cluster.beat().await;
     cluster.beat().await;
     assert_eq!(cluster.lease(1).await, refused(LeaseRejected::StorageFull));
+}
+
+async fn decommission(
+    cluster: &Cluster,
+    name: &str,
+    action: DecommissionAction,
+) -> Result<(), CallError<DecommissionRejected>> {
+    cluster.scm().decommission(cx(), Decommission { datanode: name.to_owned(), action }).await
+}
+
+async fn operational_state(cluster: &Cluster, name: &str) -> OperationalState {
+    let datanodes = cluster.scm().datanodes(cx(), ()).await.expect("answers");
+    datanodes.iter().rfind(|info| info.name == name).expect("registered").operational_state
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_datanode_leaves_only_if_enough_others_remain() {
+    let mut cluster = trio().await;
+    cluster.until_writable().await;
+    let too_few =
+        Err(CallError::Rejected(DecommissionRejected::TooFewDatanodes { left: 2, copies: 3 }));
+    assert_eq!(decommission(&cluster, "dn2", Start).await, too_few);
+    let unknown = Err(CallError::Rejected(DecommissionRejected::NoSuchDatanode));
+    assert_eq!(decommission(&cluster, "dn9", Start).await, unknown);
+
+    cluster.add("dn4").await;
+    cluster.wipe("dn2").await;
+    decommission(&cluster, "dn2", Start).await.expect("the old row of dn2 is ignored");
+    decommission(&cluster, "dn2", Start).await.expect("the request can be repeated");
+    assert_eq!(decommission(&cluster, "1", Start).await, too_few, "dn2 no longer counts");
+    decommission(&cluster, "dn2", Cancel).await.expect("canceled");
+    assert_eq!(operational_state(&cluster, "dn2").await, OperationalState::InService);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_dead_datanode_is_decommissioned_by_force() {
+    let mut cluster = trio().await;
+    cluster.until_writable().await;
+    let not_dead = Err(CallError::Rejected(DecommissionRejected::NotDead));
+    assert_eq!(decommission(&cluster, "dn2", Force).await, not_dead);
+    cluster.down.insert("dn2");
+    let dead = async |cluster: &Cluster| {
+        cluster.scm().overview(cx(), ()).await.expect("answers").dead_datanodes
+    };
+    cluster.until("dn2 is dead", async |cluster| dead(cluster).await == 1).await;
+    decommission(&cluster, "dn2", Force).await.expect("accepted");
+    assert_eq!(operational_state(&cluster, "dn2").await, OperationalState::Decommissioned);
+    assert_eq!(dead(&cluster).await, 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn decommissioning_moves_an_open_container_and_survives_a_restart() {
+    let mut cluster = trio().await;
+    cluster.until_writable().await;
+    let range = cluster.lease(1).await.expect("writable").ranges[0].clone();
+    cluster.write(range.container, range.pipeline, 1000);
+    cluster.add("dn4").await;
+    decommission(&cluster, "dn2", Start).await.expect("three others remain");
+    cluster.restart().await;
+    cluster
+        .until("dn2 is decommissioned", async |cluster| {
+            assert!(cluster.holders(range.container).len() >= 3);
+            operational_state(cluster, "dn2").await == OperationalState::Decommissioned
+        })
+        .await;
+    assert_eq!(cluster.holders(range.container), ["dn1", "dn3", "dn4"].into());
 }
 
 #[tokio::test(flavor = "multi_thread")]

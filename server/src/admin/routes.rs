@@ -14,7 +14,10 @@ use metrics_exporter_prometheus::PrometheusHandle;
 use om_api::{Om, OmOverview, RequestContext, Requester};
 use rpc::CallContext;
 use runtime::{Clock, Entropy, Shutdown};
-use scm_api::{ContainerPageRequest, DatanodeClock, DatanodeInfo, DatanodeState, Scm, ScmOverview};
+use scm_api::{
+    ContainerPageRequest, DatanodeClock, DatanodeInfo, DatanodeState, Decommission,
+    DecommissionAction, Scm, ScmOverview,
+};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
@@ -139,6 +142,7 @@ fn router(has_operations: bool) -> Router<Arc<Admin>> {
         .route("/admin/v1/scm/pipelines", get(pipelines))
         .route("/admin/v1/scm/containers", get(containers))
         .route("/admin/v1/datanodes", get(datanodes))
+        .route("/admin/v1/datanodes/decommission", any(decommission))
         .route("/admin/v1/accounts", any(accounts::accounts))
         .route("/admin/v1/volumes", any(volumes::volumes))
         .route("/admin/v1/quota", any(volumes::quota))
@@ -525,4 +529,30 @@ async fn datanodes(State(admin): State<Arc<Admin>>, request: Request) -> Reply {
     let datanodes =
         operations.scm.datanodes(admin.context(&request), ()).await.map_err(Failure::call)?;
     Ok(Json(datanodes.iter().map(view::datanode).collect()))
+}
+
+#[derive(Debug, Deserialize)]
+struct DatanodeQuery {
+    /// Name or id.
+    datanode: String,
+    #[serde(default)]
+    force: bool,
+}
+
+/// POST starts to decommission a datanode, and DELETE returns it to service.
+async fn decommission(
+    State(admin): State<Arc<Admin>>,
+    Query(DatanodeQuery { datanode, force }): Query<DatanodeQuery>,
+    request: Request,
+) -> Reply {
+    let operations = admin.administrator(&request).await?;
+    let action = match request.method.as_str() {
+        "POST" if force => DecommissionAction::Force,
+        "POST" => DecommissionAction::Start,
+        "DELETE" => DecommissionAction::Cancel,
+        _ => return Err(Failure::method()),
+    };
+    let change = Decommission { datanode, action };
+    operations.scm.decommission(admin.context(&request), change).await.map_err(Failure::call)?;
+    Ok(Json(json!({})))
 }

@@ -7,8 +7,8 @@ use om_api::{
     VolumeInfo,
 };
 use scm_api::{
-    ContainerInfo, ContainerState, DatanodeInfo, DatanodeState, DiskReport, PipelineInfo,
-    PipelineState, ReplicaState, ScmOverview,
+    ContainerInfo, ContainerState, DatanodeInfo, DatanodeState, DiskReport, OperationalState,
+    PipelineInfo, PipelineState, ReplicaState, ScmOverview,
 };
 use serde_json::{Value, json};
 use types::{RaftRole, RaftStatus, Replication, VolumeName};
@@ -135,10 +135,13 @@ pub(super) fn scm(overview: &ScmOverview) -> Value {
     })
 }
 
-/// Sums the capacity, used and free space of all working disks, except those of dead datanodes.
-/// Used space includes every replica.
+/// Sums the capacity, used and free space of all working disks, except those of dead and
+/// decommissioned datanodes. Used space includes every replica.
 pub(super) fn storage(datanodes: &[DatanodeInfo]) -> Value {
-    let living = datanodes.iter().filter(|datanode| datanode.state != DatanodeState::Dead);
+    let living = datanodes.iter().filter(|datanode| {
+        datanode.state != DatanodeState::Dead
+            && datanode.operational_state != OperationalState::Decommissioned
+    });
     let disks: Vec<&DiskReport> =
         living.flat_map(|datanode| &datanode.disks).filter(|disk| disk.failed.is_none()).collect();
     let sum = |of: fn(&DiskReport) -> u64| disks.iter().map(|disk| of(disk)).sum::<u64>();
@@ -166,6 +169,7 @@ pub(super) fn datanode(info: &DatanodeInfo) -> Value {
         .collect();
     json!({
         "id": info.id.0, "name": info.name, "state": datanode_state(info.state),
+        "operational_state": operational_state(info.operational_state),
         "data_endpoint": info.data_endpoint.0,
         "last_heartbeat_ms": info.last_heartbeat.map(|t| t.0),
         "disks": disks, "containers": info.containers,
@@ -178,6 +182,14 @@ fn datanode_state(state: DatanodeState) -> &'static str {
         DatanodeState::Healthy => "healthy",
         DatanodeState::Stale => "stale",
         DatanodeState::Dead => "dead",
+    }
+}
+
+fn operational_state(state: OperationalState) -> &'static str {
+    match state {
+        OperationalState::InService => "in-service",
+        OperationalState::Decommissioning => "decommissioning",
+        OperationalState::Decommissioned => "decommissioned",
     }
 }
 

@@ -23,6 +23,7 @@ mod register_datanode;
 mod release_deletions;
 mod remove_pipeline;
 mod retain_deletions;
+mod set_decommission;
 mod skip_ids;
 #[cfg(test)]
 pub(crate) mod testing;
@@ -49,6 +50,7 @@ pub use register_datanode::{RegisterDatanode, RegisterRejected};
 pub use release_deletions::ReleaseDeletions;
 pub use remove_pipeline::RemovePipeline;
 pub use retain_deletions::RetainDeletions;
+pub use set_decommission::SetDecommission;
 pub use skip_ids::SkipIds;
 
 /// A change to the rows, and its outcome.
@@ -105,6 +107,7 @@ commands! {
     16 AdoptContainers
     17 RetainDeletions
     18 ReleaseDeletions
+    19 SetDecommission
 }
 
 /// Applies a log entry and returns the encoded outcome, which [`outcome`] decodes.

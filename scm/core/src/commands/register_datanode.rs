@@ -1,11 +1,11 @@
 //! Assigns an id to a new datanode, or updates the endpoints of a known one.
 
 use minicbor::{Decode, Encode};
-use tables::{StorageFault, WriteTables};
+use tables::{ReadTables, StorageFault, WriteTables};
 use types::{DatanodeId, Endpoint, Timestamp};
 
 use super::Change;
-use crate::rows::{Counters, DatanodeRow, all, get, put, superseded};
+use crate::rows::{Counters, DatanodeRow, DecommissionPhase, all, get, put, superseded};
 
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct RegisterDatanode {
@@ -47,6 +47,18 @@ impl Change for RegisterDatanode {
 }
 
 impl RegisterDatanode {
+    /// Returns the phase of a new datanode. If it has lost its disks while it was draining, the
+    /// administrator still wants it to leave.
+    fn inherited_phase(
+        &self,
+        tables: &dyn ReadTables,
+    ) -> Result<Option<DecommissionPhase>, StorageFault> {
+        let rows = all::<DatanodeRow>(tables)?.into_iter().map(|(_, row)| row);
+        let earlier = rows.filter(|row| row.rpc_endpoint == self.rpc_endpoint);
+        let phase = earlier.max_by_key(|row| row.registration).and_then(|row| row.decommission);
+        Ok(phase.filter(|phase| *phase == DecommissionPhase::Draining))
+    }
+
     /// Stores the datanode and returns its id. `known` is its row from an earlier registration.
     fn register(
         self,
@@ -71,21 +83,26 @@ impl RegisterDatanode {
             known.as_ref().is_none_or(|(_, row)| row.registration <= registration),
             "the registration number decreased to {registration}"
         );
-        let (id, registered) = match known {
+        let (id, registered, decommission) = match known {
             Some((id, row)) => {
                 // The id must be below the counter, or it could later be assigned to another
                 // datanode.
                 assert!(id.0 < counters.datanode, "{id} has a row but was never assigned");
-                (id, row.registered)
+                (id, row.registered, row.decommission)
             }
-            None => (counters.next_datanode(), self.now),
+            None => (counters.next_datanode(), self.now, self.inherited_phase(tables)?),
         };
         let Self { name, data_endpoint, rpc_endpoint, rack, .. } = self;
-        put(
-            tables,
-            id,
-            &DatanodeRow { name, data_endpoint, rpc_endpoint, rack, registration, registered },
-        );
+        let row = DatanodeRow {
+            name,
+            data_endpoint,
+            rpc_endpoint,
+            rack,
+            registration,
+            registered,
+            decommission,
+        };
+        put(tables, id, &row);
         counters.write(tables)?;
         Ok(id)
     }

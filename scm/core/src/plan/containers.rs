@@ -155,7 +155,7 @@ fn plan_quasi_closed(
     }
     let has_reported = |member: &DatanodeId| {
         nodes.0.get(member).is_none_or(|node| match nodes.is_dead(*member) {
-            true => node.is_superseded || node.dead_for >= policy.quasi_close_after,
+            true => node.is_retired || node.dead_for >= policy.quasi_close_after,
             false => node.reported_in_full,
         })
     };

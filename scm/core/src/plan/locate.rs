@@ -44,7 +44,7 @@ pub fn readable(
     // A member that has not reported to this leader yet may well hold a replica. It comes last, so
     // that readers do not wait for it needlessly.
     let silent = row.members.iter().filter(|member| {
-        nodes.0.get(member).is_some_and(|node| !node.reported_in_full && !node.is_superseded)
+        nodes.0.get(member).is_some_and(|node| !node.reported_in_full && !node.is_retired)
             && !found.contains(member)
     });
     let silent: Vec<DatanodeId> = silent.copied().collect();

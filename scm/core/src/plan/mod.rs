@@ -5,6 +5,7 @@
 //! [`repairs::PendingRepairs`] prevents a slow repair from being requested twice.
 
 pub mod containers;
+pub mod decommission;
 pub mod deletions;
 pub mod leases;
 pub mod locate;

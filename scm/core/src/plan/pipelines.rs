@@ -3,6 +3,7 @@
 //! - A three-member pipeline keeps working with two members. A degraded pipeline is therefore
 //!   closed only once a full-strength pipeline is open. With three datanodes, writes continue while
 //!   one of them is down.
+//! - A pipeline with a member that is being decommissioned is replaced in the same way.
 //! - While a majority of its members is alive, a closing pipeline is kept until its containers have
 //!   been closed through its Raft log, because a unilaterally closed replica may lack acknowledged
 //!   writes.
@@ -93,7 +94,11 @@ pub fn plan_pipelines(
                 let has_lost_one =
                     row.datanodes().any(|member| is_lost(*id, member, nodes, policy))
                         || is_lagging(*id, row, nodes);
-                (has_lost_one && replaced()).then_some(PipelineAction::Close(*id))
+                let is_draining = row.datanodes().any(|member| nodes.is_leaving(member));
+                // A pipeline of a type that is no longer configured never gets a replacement.
+                let is_obsolete = is_draining && !policy.replications.contains(&row.replication);
+                let must_close = is_obsolete || (has_lost_one || is_draining) && replaced();
+                must_close.then_some(PipelineAction::Close(*id))
             }
             PipelinePhase::Closing => may_be_removed(*id, row, tables, view, nodes, policy)?
                 .then_some(PipelineAction::Remove(*id)),
@@ -128,12 +133,15 @@ fn plan_allocated(
     (lost_one || waited >= policy.create_within).then_some(PipelineAction::Close(id))
 }
 
-/// Whether the member is healthy and is either caught up with the pipeline or possibly still
-/// initializing it.
+/// Whether the member is healthy, is in service, and is either caught up with the pipeline or
+/// possibly still initializing it.
 fn is_fit(id: PipelineId, member: DatanodeId, nodes: &Nodes, policy: &PipelinePolicy) -> bool {
     nodes.0.get(&member).is_some_and(|node| {
         let is_lagging = node.pipelines.get(&id).is_some_and(|service| service.is_lagging);
-        node.health == Health::Healthy && node.without(id) < policy.lost_after && !is_lagging
+        node.health == Health::Healthy
+            && node.decommission.is_none()
+            && node.without(id) < policy.lost_after
+            && !is_lagging
     })
 }
 
@@ -164,7 +172,7 @@ fn may_be_removed(
         nodes
             .0
             .get(member)
-            .is_none_or(|node| node.is_superseded || node.dead_for >= policy.quasi_close_after)
+            .is_none_or(|node| node.is_retired || node.dead_for >= policy.quasi_close_after)
             || !nodes.is_dead(*member) && is_lost(id, *member, nodes, policy)
     };
     let remaining = row.datanodes().filter(|member| !gone_for_good(member)).count();
@@ -234,7 +242,7 @@ fn plan_new(
     // first whole one.
     let has_whole = whole.values().any(|count| *count > 0);
     let mut candidates: Vec<(u32, DatanodeId, &Node)> = nodes
-        .healthy()
+        .available()
         .filter(|(id, _)| !has_whole || count(&total, *id) < wanted * 2)
         .map(|(id, node)| (count(&whole, id), id, node))
         .collect();

@@ -9,6 +9,9 @@
 //!   last intact copy of some block.
 //! - Nothing is planned before the cluster view is complete: a replica that has not been reported
 //!   yet is not necessarily lost.
+//!
+//! Replicas on a datanode that is being decommissioned do not count towards the required number.
+//! They are therefore copied, and then removed as surplus.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -295,7 +298,8 @@ impl Planner<'_> {
         if being_deleted > 0 {
             return;
         }
-        let short_of = health.wanted.saturating_sub(health.whole.len() + being_completed + coming);
+        let staying = health.whole.iter().filter(|one| !self.nodes.is_leaving(**one)).count();
+        let short_of = health.wanted.saturating_sub(staying + being_completed + coming);
         for _ in 0..short_of {
             if !self.copy(id, row, &health) {
                 break;
@@ -318,7 +322,7 @@ impl Planner<'_> {
     }
 
     /// Records the replicas that are being repaired in place, and returns how many of them have
-    /// made progress recently.
+    /// made progress recently and are on datanodes in service.
     fn note_completing(&mut self, id: ContainerId, health: &ReplicaHealth) -> usize {
         let now = self.view.now();
         let has_others = health.whole.len() + health.partial.len() > 1;
@@ -332,8 +336,8 @@ impl Planner<'_> {
                 _ => Completing { state, since: now },
             };
             self.completing.insert((id, *datanode), completing);
-            count +=
-                usize::from(now.0.saturating_sub(completing.since.0) < self.policy.give_up_after.0);
+            let is_recent = now.0.saturating_sub(completing.since.0) < self.policy.give_up_after.0;
+            count += usize::from(is_recent && !self.nodes.is_leaving(*datanode));
         }
         count
     }
@@ -347,8 +351,10 @@ impl Planner<'_> {
             replica(*datanode).is_some_and(|replica| replica.incomplete_blocks() == 0)
         };
         let is_healthy = |datanode: &DatanodeId| self.nodes.is_healthy(*datanode);
+        let stays =
+            |datanode: &DatanodeId| is_healthy(datanode) && !self.nodes.is_leaving(*datanode);
         let remaining: Vec<DatanodeId> =
-            health.whole.iter().copied().filter(is_healthy).filter(is_complete).collect();
+            health.whole.iter().copied().filter(stays).filter(is_complete).collect();
         // Consider only other replicas with at least as many blocks. A replica with fewer blocks
         // may have silently lost data.
         let is_surplus = |datanode: &DatanodeId| {
@@ -398,13 +404,14 @@ impl Planner<'_> {
             .whole
             .iter()
             .chain(&takes)
+            .filter(|datanode| !self.nodes.is_leaving(**datanode))
             .filter_map(|datanode| self.nodes.0.get(datanode))
             .map(|node| &node.rack)
             .collect();
         let size =
             self.view.replicas(id).map(|(_, replica)| replica.used).max().unwrap_or(row.used);
         self.nodes
-            .healthy()
+            .available()
             .filter(|(datanode, node)| {
                 self.view.replica(id, *datanode).is_none()
                     && !takes.contains(datanode)

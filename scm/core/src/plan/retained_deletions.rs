@@ -33,9 +33,9 @@ pub enum Visibility {
 
 impl Visibility {
     pub fn new(nodes: &Nodes, failed_disks: usize) -> Self {
-        // A superseded datanode has lost its disks.
+        // A retired datanode does not return with its disks.
         let all_report =
-            nodes.0.values().all(|one| one.health == Health::Healthy || one.is_superseded);
+            nodes.0.values().all(|one| one.health == Health::Healthy || one.is_retired);
         if all_report && failed_disks == 0 { Self::Complete } else { Self::Partial }
     }
 }

@@ -56,7 +56,7 @@ pub fn awaited(
     // Once every datanode has reported, there is no point in waiting longer. Any replicas still
     // missing need operator attention but should not block writes.
     let all_have_reported = !nodes.0.is_empty()
-        && nodes.0.values().all(|node| node.reported_in_full || node.is_superseded);
+        && nodes.0.values().all(|node| node.reported_in_full || node.is_retired);
     if !all_have_reported {
         let (mut known, mut reported) = (0u64, 0u64);
         for_each_row::<ContainerRow>(tables, types::ContainerId(0), |id, row| {

@@ -12,7 +12,7 @@ use crate::cluster_view::{
 use crate::commands::testing::{cluster, registration};
 use crate::commands::*;
 use crate::plan::pipelines::Waiting;
-use crate::rows::{ContainerRow, DatanodeRow, all, get};
+use crate::rows::{ContainerRow, DatanodeRow, DecommissionPhase, all, get};
 
 pub(crate) const STALE_AFTER: Millis = Millis(5_000);
 pub(crate) const DEAD_AFTER: Millis = Millis(30_000);
@@ -177,6 +177,11 @@ impl World {
             registration(name).apply(&mut self.tables).expect("applies").expect("a new datanode");
         self.view.expect(id);
         id.0
+    }
+
+    pub(crate) fn set_decommission(&mut self, datanode: u64, phase: Option<DecommissionPhase>) {
+        let command = SetDecommission { datanode: DatanodeId(datanode), phase };
+        assert!(command.apply(&mut self.tables).expect("applies"));
     }
 
     // Pipelines

@@ -26,6 +26,21 @@ pub struct DatanodeRow {
     pub registration: u64,
     #[n(5)]
     pub registered: Timestamp,
+    /// `None` if the datanode is in service.
+    #[n(6)]
+    pub decommission: Option<DecommissionPhase>,
+}
+
+/// Progress of a datanode that an administrator is removing from the cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
+#[cbor(index_only)]
+pub enum DecommissionPhase {
+    /// The datanode gets no new pipelines or replicas, and its replicas move to other datanodes.
+    #[n(0)]
+    Draining,
+    /// The cluster no longer needs the datanode.
+    #[n(1)]
+    Finished,
 }
 
 impl Row for DatanodeRow {

@@ -28,7 +28,7 @@ pub use cluster::{Authority, ClusterRow};
 pub use container::{ContainerPhase, ContainerRow, unfinished_in};
 pub(crate) use container::{is_unfinished_in, note_finished, note_unfinished, parse_index_key};
 pub use counters::Counters;
-pub use datanode::{DatanodeRow, superseded};
+pub use datanode::{DatanodeRow, DecommissionPhase, superseded};
 pub use deletion::{DeletionRow, RetainedDeletionRow};
 pub use pipeline::{Member, PipelinePhase, PipelineRow};
 pub use token_key::TokenKeyRow;

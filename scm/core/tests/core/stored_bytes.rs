@@ -68,6 +68,7 @@ fn commands() -> Vec<Command> {
         .into(),
         RetainDeletions { transactions: vec![1], until: Timestamp(9) }.into(),
         ReleaseDeletions { repeat: vec![1], forget: vec![2] }.into(),
+        SetDecommission { datanode, phase: Some(DecommissionPhase::Finished) }.into(),
     ]
 }
 
@@ -79,7 +80,10 @@ fn rows() -> Vec<(&'static str, Vec<u8>)> {
         rack: None,
         registration: 3,
         registered: Timestamp(4),
+        decommission: None,
     };
+    let draining =
+        DatanodeRow { decommission: Some(DecommissionPhase::Draining), ..datanode.clone() };
     let member = Member { member: MemberId(8), datanode: DatanodeId(1) };
     let pipeline = PipelineRow {
         phase: PipelinePhase::Open,
@@ -110,6 +114,7 @@ fn rows() -> Vec<(&'static str, Vec<u8>)> {
         ),
         ("counters", encode(&Counters::default())),
         ("datanode", encode(&datanode)),
+        ("draining-datanode", encode(&draining)),
         ("pipeline", encode(&pipeline)),
         ("container", encode(&container)),
         ("deletion", encode(&deletion)),

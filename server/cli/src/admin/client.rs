@@ -109,6 +109,11 @@ fn request(command: &AdminCommand, account: Option<&str>) -> Result<Request, Adm
         }
         None => ask(method, &format!("/secret{query}"), answer),
     };
+    let decommission = |method, datanode: &String, force: bool| {
+        let fields =
+            [("datanode", Some(datanode.clone())), ("force", force.then(|| "true".to_owned()))];
+        ask(method, &with_query("/admin/v1/datanodes/decommission", fields), Answer::Nothing)
+    };
     let rotate_query = |rotate: bool| if rotate { "?rotate=" } else { "" };
     let kms_key = |method, name: &String, change| {
         let name = percent_encoding::utf8_percent_encode(name, percent_encoding::NON_ALPHANUMERIC);
@@ -156,6 +161,12 @@ fn request(command: &AdminCommand, account: Option<&str>) -> Result<Request, Adm
             get("/admin/v1/scm/containers?unhealthy=true", Answer::Rows)
         }
         AdminCommand::Datanode(DatanodeCommand::List) => get("/admin/v1/datanodes", Answer::Rows),
+        AdminCommand::Datanode(DatanodeCommand::Decommission { datanode, force }) => {
+            decommission("POST", datanode, *force)
+        }
+        AdminCommand::Datanode(DatanodeCommand::Recommission { datanode }) => {
+            decommission("DELETE", datanode, false)
+        }
         AdminCommand::Secret(SecretCommand::Create { user, rotate }) => secret(
             "PUT",
             user.as_ref(),

@@ -29,8 +29,29 @@ pub(super) fn for_people(command: &AdminCommand, answer: &Value) -> String {
         }
         AdminCommand::Datanode(DatanodeCommand::List) => table(
             answer,
-            &["id", "name", "state", "data_endpoint", "containers", "pipelines", "disks"],
+            &[
+                "id",
+                "name",
+                "state",
+                "operational_state",
+                "data_endpoint",
+                "containers",
+                "pipelines",
+                "disks",
+            ],
         ),
+        AdminCommand::Datanode(DatanodeCommand::Decommission { datanode, force: true }) => {
+            format!("{datanode} is decommissioned")
+        }
+        AdminCommand::Datanode(DatanodeCommand::Decommission { datanode, force: false }) => {
+            format!(
+                "decommissioning {datanode}; keep it running until `trioxide admin datanode list` \
+             shows it as decommissioned"
+            )
+        }
+        AdminCommand::Datanode(DatanodeCommand::Recommission { datanode }) => {
+            format!("{datanode} is in service")
+        }
         AdminCommand::Secret(SecretCommand::Create { .. }) => format!(
             "user        {}\naccess key  {}\nsecret key  {}\n\
              The secret key will not be shown again.",

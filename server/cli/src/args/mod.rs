@@ -402,6 +402,19 @@ pub enum ScmCommand {
 pub enum DatanodeCommand {
     /// List datanodes with their state and disks
     List,
+    /// Move all replicas off a datanode, so that you can remove it
+    Decommission {
+        /// Name or id of the datanode
+        datanode: String,
+        /// Give up a dead datanode now, even if it has the last copy of some data
+        #[arg(long)]
+        force: bool,
+    },
+    /// Return a datanode to service, during or after its decommissioning
+    Recommission {
+        /// Name or id of the datanode
+        datanode: String,
+    },
 }
 
 #[derive(Debug, Subcommand)]

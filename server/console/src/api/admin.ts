@@ -38,6 +38,7 @@ export interface Datanode {
   id: string | number;
   name: string;
   state: 'healthy' | 'stale' | 'dead';
+  operational_state: 'in-service' | 'decommissioning' | 'decommissioned';
   last_heartbeat_ms: number | null;
   disks: Disk[];
   containers: number;

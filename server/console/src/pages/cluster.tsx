@@ -176,6 +176,11 @@ function Datanodes({ datanodes }: { datanodes: Datanode[] }) {
                   <Badge size="sm" variant="light" color={COLORS[node.state]}>
                     {node.state}
                   </Badge>
+                  {node.operational_state !== 'in-service' && (
+                    <Badge size="sm" variant="light" color="gray">
+                      {node.operational_state}
+                    </Badge>
+                  )}
                 </Group>
               </Table.Td>
               <Table.Td className="wide-only mono">{disk.path}</Table.Td>

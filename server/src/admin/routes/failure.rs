@@ -146,6 +146,18 @@ impl Rejection for scm_api::TransferRejected {
     }
 }
 
+impl Rejection for scm_api::DecommissionRejected {
+    fn failure(self) -> Failure {
+        match self {
+            Self::NoSuchDatanode => Failure::new(StatusCode::NOT_FOUND, "NoSuchEntity", self),
+            Self::AmbiguousName => Failure::new(StatusCode::BAD_REQUEST, "InvalidArgument", self),
+            Self::TooFewDatanodes { .. } | Self::NotDead => {
+                Failure::new(StatusCode::CONFLICT, "InvalidRequest", self)
+            }
+        }
+    }
+}
+
 impl Failure {
     fn new(status: StatusCode, code: &'static str, message: impl ToString) -> Self {
         Self { status, code, message: message.to_string(), oldest: None, region: None }

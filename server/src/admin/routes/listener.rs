@@ -223,6 +223,8 @@ fn operation(method: &Method, path: &str) -> Option<&'static str> {
         ("GET", "/admin/v1/scm/pipelines") => "AdminPipelines",
         ("GET", "/admin/v1/scm/containers") => "AdminContainers",
         ("GET", "/admin/v1/datanodes") => "AdminDatanodes",
+        ("POST", "/admin/v1/datanodes/decommission") => "AdminDecommission",
+        ("DELETE", "/admin/v1/datanodes/decommission") => "AdminRecommission",
         ("GET", "/admin/v1/accounts") => "AdminListAccounts",
         ("PUT", "/admin/v1/accounts") => "AdminCreateAccount",
         ("POST", "/admin/v1/accounts") => "AdminUpdateAccount",
