@@ -352,6 +352,18 @@ async fn writes_lease_blocks_from_the_scm_in_batches() {
 }
 
 #[tokio::test]
+async fn refused_leases_do_not_enlarge_the_next_one() {
+    let (_dir, node, ada) = node_with_bucket().await;
+    node.scm.is_away.store(true, Ordering::SeqCst);
+    for _ in 0..10 {
+        assert!(!node.om.overview(cx(), ()).await.expect("answers").can_write);
+    }
+    node.scm.is_away.store(false, Ordering::SeqCst);
+    node.put(&ada, "photos", "cat", 10).await;
+    assert!(node.scm.leased.load(Ordering::SeqCst) <= 512);
+}
+
+#[tokio::test]
 async fn a_range_returns_only_its_blocks_and_a_pinned_read_notices_a_new_object() {
     let (_dir, node, ada) = node_with_bucket().await;
     let open = OpenKey {

@@ -246,13 +246,11 @@ impl BlockPool {
         let batch = self.with_stock(replication, |stock, now| {
             // Adjust the batch size to the load, so that a batch lasts between a second and a
             // minute. This keeps calls to the SCM rare.
-            if now.since(stock.refilled) < Millis(1_000) {
-                stock.batch = (stock.batch * 2).min(self.0.lease_batch_max);
-            } else if now.since(stock.refilled) > Millis(60_000) {
-                stock.batch = (stock.batch / 2).max(self.0.lease_batch);
+            match now.since(stock.refilled) {
+                Millis(..1_000) => (stock.batch * 2).min(self.0.lease_batch_max),
+                Millis(60_001..) => (stock.batch / 2).max(self.0.lease_batch),
+                _ => stock.batch,
             }
-            stock.refilled = now;
-            stock.batch
         });
         // Measure the lease's lifetime from before the call. The SCM starts counting later, so the
         // pool stops using the blocks before the lease expires.
@@ -288,7 +286,12 @@ impl BlockPool {
             })
             .collect();
         metrics::counter!("om_blocks_leased_total").increment(blocks);
-        self.with_stock(replication, |stock, _| stock.leases.extend(leases));
+        // Refused requests do not count as load. Otherwise the first lease after safe mode would be
+        // huge, and would send all writes to the first pipeline that has opened.
+        self.with_stock(replication, |stock, _| {
+            (stock.batch, stock.refilled) = (batch, asked);
+            stock.leases.extend(leases);
+        });
         Ok(())
     }
 }
