@@ -10,6 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
@@ -54,7 +55,8 @@ pub(crate) struct Network(Arc<Mutex<State>>);
 #[derive(Default)]
 struct State {
     hosts: BTreeMap<Endpoint, Host>,
-    links: BTreeMap<(Endpoint, Endpoint), Link>,
+    /// Links with faults, by sender and receiver.
+    links: BTreeMap<Endpoint, BTreeMap<Endpoint, Link>>,
     /// Machines without power.
     off: BTreeSet<Endpoint>,
     lost: u64,
@@ -134,7 +136,7 @@ impl Network {
 
     /// Changes the condition of the link from one endpoint to another.
     pub(crate) fn set(&self, from: &Endpoint, to: &Endpoint, link: Link) {
-        self.0.lock().links.insert((from.clone(), to.clone()), link);
+        self.0.lock().links.entry(from.clone()).or_default().insert(to.clone(), link);
     }
 
     /// Silences a machine until its next process connects. Only then do its old connections break.
@@ -144,7 +146,9 @@ impl Network {
 
     /// Restores the links that this fault has changed, unless a later one has changed them again.
     pub(crate) fn heal(&self, fault: u64) {
-        self.0.lock().links.retain(|_, link| link.fault != fault);
+        for links in self.0.lock().links.values_mut() {
+            links.retain(|_, link| link.fault != fault);
+        }
     }
 
     /// Number of messages that the network has dropped.
@@ -164,7 +168,8 @@ impl Network {
     /// Returns the delay of the next message, or `None` if the message is lost.
     fn delay(&self, from: &Endpoint, to: &Endpoint) -> Option<Duration> {
         let mut state = self.0.lock();
-        let link = state.links.get(&(from.clone(), to.clone())).copied().unwrap_or_default();
+        let link =
+            state.links.get(from).and_then(|links| links.get(to)).copied().unwrap_or_default();
         let is_off = state.off.contains(from) || state.off.contains(to);
         if is_off || link.is_cut || os::below(100) < link.loss {
             state.lost += 1;
@@ -192,13 +197,13 @@ pub(crate) struct Connector {
 
 impl Connect for Connector {
     fn caller(&self, endpoint: &Endpoint) -> Arc<dyn Caller> {
-        Arc::new(Remote {
+        Arc::new(Remote(Arc::new(Route {
             network: self.network.clone(),
             me: self.me.clone(),
             peer: Peer::Node { role: self.role, name: self.me.to_string() },
             pid: self.pid,
             to: endpoint.clone(),
-        })
+        })))
     }
 }
 
@@ -225,7 +230,10 @@ impl Dial for Connector {
     }
 }
 
-struct Remote {
+struct Remote(Arc<Route>);
+
+/// The two ends of a connection.
+struct Route {
     network: Network,
     me: Endpoint,
     peer: Peer,
@@ -238,12 +246,48 @@ async fn silence(deadline: Instant) {
     tokio::time::sleep_until((Instant::now() + SILENCE).min(deadline).into()).await;
 }
 
-/// Resolves when a caller would notice that a process has been stopped.
-async fn stops_answering(pid: Pid) {
+/// Resolves when a call has timed out, or its caller has noticed that the process is stopped.
+async fn gives_up(pid: Pid, deadline: Instant) -> &'static str {
     loop {
-        tokio::time::sleep(SILENCE).await;
-        if os::is_stopped(pid) {
+        silence(deadline).await;
+        if Instant::now() >= deadline {
+            return "no response in time";
+        } else if os::is_stopped(pid) {
+            return "no response to pings";
+        }
+    }
+}
+
+/// A call on its way to the process `pid`.
+struct Call {
+    pid: Pid,
+    method: MethodId,
+    cx: CallContext,
+    /// Time that is left. Each process has its own monotonic clock, so a deadline cannot be sent.
+    left: Duration,
+    request: Bytes,
+    /// Receives `None` if the network has lost the response.
+    reply: oneshot::Sender<Option<Result<Reply, CallFault>>>,
+    is_answered: Arc<AtomicBool>,
+}
+
+impl Route {
+    /// Handles a call in the receiving process, even if the caller has given up.
+    async fn serve(self: Arc<Self>, call: Call) {
+        let Call { pid, method, cx, left, request, reply, is_answered } = call;
+        let host = self.network.host(&self.to).filter(|host| host.pid == pid);
+        let Some(service) = host.and_then(|host| host.services.get(&method.service).cloned())
+        else {
             return;
+        };
+        let cx = CallContext { peer: self.peer.clone(), deadline: Instant::now() + left, ..cx };
+        let outcome = service.handle(method.method, cx, request).await;
+        if os::is_alive(pid) {
+            is_answered.store(true, Ordering::Relaxed);
+            match self.network.delay(&self.to, &self.me) {
+                Some(delay) => os::after(delay, move || drop(reply.send(Some(outcome)))),
+                None => drop(reply.send(None)),
+            }
         }
     }
 }
@@ -256,66 +300,63 @@ impl Caller for Remote {
         cx: CallContext,
         request: Bytes,
     ) -> Result<Reply, CallFault> {
-        if !os::is_alive(self.pid) {
+        let Route { network, me, pid, to, .. } = &*self.0;
+        if !os::is_alive(*pid) {
             return std::future::pending().await;
         }
         let deadline = cx.deadline;
-        let unknown = |why: &str| Err(CallFault::Unknown(format!("{}: {why}", self.to)));
-        let Some(delay) = self.network.delay(&self.me, &self.to) else {
+        let unknown = |why: &str| Err(CallFault::Unknown(format!("{to}: {why}")));
+        let Some(delay) = network.delay(me, to) else {
             silence(deadline).await;
             return unknown("no response");
         };
-        let Some(host) = self.network.host(&self.to) else {
+        let Some(Host { pid, runtime, services, connections, .. }) = network.host(to) else {
             tokio::time::sleep(delay).await;
-            let why = format!("{}: connection refused", self.to);
+            let why = format!("{to}: connection refused");
             return Err(CallFault::NotApplied(NotApplied::Unreachable(why)));
         };
-        let Some(service) = host.services.get(&method.service).cloned() else {
-            let why = format!("{} has no service {}", self.to, method.service);
+        if !services.contains_key(&method.service) {
+            let why = format!("{to} has no service {}", method.service);
             return Err(CallFault::NotApplied(NotApplied::Unavailable(why)));
-        };
-        let (reply, replied) = oneshot::channel();
-        // Each process has its own monotonic clock, so a call carries the time that is left.
+        }
+        let ((reply, replied), is_answered) = (oneshot::channel(), Arc::<AtomicBool>::default());
         let left = deadline.saturating_duration_since(Instant::now());
-        let (pid, peer) = (host.pid, self.peer.clone());
-        // The other process handles the call even if the caller gives up.
-        host.runtime.spawn(async move {
-            tokio::time::sleep(delay).await;
-            let cx = CallContext { peer, deadline: Instant::now() + left, ..cx };
-            let outcome = service.handle(method.method, cx, request).await;
-            if os::is_alive(pid) {
-                let _ = reply.send(outcome);
+        let call = Call { pid, method, cx, left, request, reply, is_answered: is_answered.clone() };
+        let route = Arc::clone(&self.0);
+        os::after(delay, move || drop(runtime.spawn(route.serve(call))));
+        // As with TCP, a response that has been sent arrives before the end of the connection.
+        let ended = async {
+            connections.started().await;
+            if is_answered.load(Ordering::Relaxed) {
+                std::future::pending().await
             }
-        });
+        };
         let outcome = tokio::select! {
             outcome = replied => outcome,
-            () = host.connections.started() => return unknown("the connection ended"),
-            () = stops_answering(pid) => return unknown("no response to pings"),
-            () = tokio::time::sleep_until(deadline.into()) => return unknown("no response in time"),
+            () = ended => return unknown("the connection ended"),
+            why = gives_up(pid, deadline) => return unknown(why),
         };
-        match (outcome, self.network.delay(&self.to, &self.me)) {
-            (Err(_), _) => unknown("the connection ended"),
-            (Ok(_), None) => {
+        match outcome {
+            Ok(Some(outcome)) => outcome,
+            Ok(None) => {
                 silence(deadline).await;
                 unknown("the response was lost")
             }
-            (Ok(outcome), Some(delay)) => {
-                tokio::time::sleep(delay).await;
-                outcome
-            }
+            Err(_) => unknown("the connection ended"),
         }
     }
 
     async fn disconnected(&self) {
-        let Some(host) = self.network.host(&self.to) else { return };
+        let Route { network, me, to, .. } = &*self.0;
+        let Some(host) = network.host(to) else { return };
         let mut silent = 0;
         while silent < 3 {
             let ended = host.connections.started();
             if tokio::time::timeout(Duration::from_millis(800), ended).await.is_ok() {
                 return;
             }
-            let there = self.network.delay(&self.me, &self.to);
-            let back = self.network.delay(&self.to, &self.me);
+            let there = network.delay(me, to);
+            let back = network.delay(to, me);
             silent = if there.and(back).is_some() { 0 } else { silent + 1 };
         }
     }

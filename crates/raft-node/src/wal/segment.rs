@@ -139,7 +139,7 @@ impl Segment {
 }
 
 fn fill_with_zeros(file: &File, size: u64) -> io::Result<()> {
-    let zeros = vec![0; ZEROS];
+    let zeros = vec![0; ZEROS.min(size as usize)];
     let mut at = 0;
     while at < size {
         let length = ZEROS.min((size - at) as usize);

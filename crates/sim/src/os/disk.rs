@@ -41,6 +41,14 @@ pub(crate) enum Power {
     Lost,
 }
 
+/// New content of a range of a file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Change {
+    Bytes,
+    /// The range is cut off, becomes a hole, or is only allocated. None of this changes a hole.
+    Zeros,
+}
+
 /// Number of faults that have had an effect on this disk.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct DiskStats {
@@ -306,14 +314,19 @@ impl Disk {
     }
 
     /// Remembers the synced content of the pages that a write is about to change.
-    pub(super) fn before_change(&mut self, inode: u64, from: u64, end: u64) -> io::Result<()> {
+    pub(super) fn before_change(
+        &mut self,
+        inode: u64,
+        range: Range<u64>,
+        change: Change,
+    ) -> io::Result<()> {
         let Some(tracked) = self.files.get_mut(&inode) else { return Ok(()) };
         let running = tracked.syncs.iter_mut().map(|sync| (sync.length, &mut sync.former));
         for (length, former) in running.chain([(tracked.synced_length, &mut tracked.former)]) {
-            let pages = from / PAGE..end.min(length).div_ceil(PAGE);
-            // Only a truncation or a hole is this large, and neither changes an existing hole.
-            let is_huge = end - from > 64 << 20;
-            let pages = if is_huge { data_pages(&tracked.file, pages)? } else { pages.collect() };
+            let pages = range.start / PAGE..range.end.min(length).div_ceil(PAGE);
+            let skips_holes = change == Change::Zeros && !pages.is_empty();
+            let pages =
+                if skips_holes { data_pages(&tracked.file, pages)? } else { pages.collect() };
             for page in pages {
                 if let Entry::Vacant(entry) = former.entry(page) {
                     entry.insert(page_at(&tracked.file, page, length)?);

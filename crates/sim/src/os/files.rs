@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use libc::{size_t, ssize_t};
 
-use super::disk::{self, Disk, DiskId, ReadFault};
+use super::disk::{self, Change, Disk, DiskId, ReadFault};
 use super::real::{self, set_errno};
 use super::scheduler::{self, ThreadId, current_thread, with};
 use super::steps;
@@ -109,7 +109,7 @@ fn outcome(done: io::Result<()>) -> Result<(), c_int> {
 
 impl Place {
     /// Prepares a write to this range, or returns the error with which the write must fail.
-    fn before_write(self, from: u64, length: u64) -> Result<(), c_int> {
+    fn before_write(self, from: u64, length: u64, change: Change) -> Result<(), c_int> {
         steps::before(self.disk, "writes", || path_of_open(self.file));
         let switch = with(|state| {
             state.now += WRITE;
@@ -130,7 +130,7 @@ impl Place {
             if disk.faults.is_full && from + length > disk.length(self.inode) {
                 return Err(disk.refuse_for_space());
             }
-            outcome(disk.before_change(self.inode, from, from + length))
+            outcome(disk.before_change(self.inode, from..from + length, change))
         })
     }
 
@@ -187,7 +187,7 @@ fn has_extension(file: c_int, wanted: &str) -> bool {
 }
 
 /// Prepares a write to this range of any file.
-fn before_write(file: c_int, offset: i64, length: u64) -> Result<(), c_int> {
+fn before_write(file: c_int, offset: i64, length: u64, change: Change) -> Result<(), c_int> {
     let Some(place) = place(file)? else { return Ok(()) };
     let range = offset.cast_unsigned()..offset.cast_unsigned() + length;
     // Logs are filled with zeros in advance, which the simulation stores as holes.
@@ -197,7 +197,7 @@ fn before_write(file: c_int, offset: i64, length: u64) -> Result<(), c_int> {
             && disk.has_hole(place.inode, &range);
         if needs_space { Err(disk.refuse_for_space()) } else { Ok(()) }
     })?;
-    place.before_write(range.start, length)
+    place.before_write(range.start, length, change)
 }
 
 /// Returns whether the disk acknowledges this write without storing it.
@@ -218,19 +218,19 @@ fn is_ignored(file: c_int, error: c_int) -> bool {
         && has_extension(file, disk::CONTAINER)
 }
 
-/// Stores many zeros as a hole, and returns whether it did. This only saves time: the log fills its
-/// segments with zeros, and a short run uses a small part of them.
-fn write_as_hole(file: c_int, offset: i64, content: &[u8]) -> bool {
-    const MANY: usize = 128 << 10;
+/// Minimum length of a write of zeros that is stored as a hole. This only saves time: the log fills
+/// its segments with zeros, and a short run uses a small part of them.
+const MANY_ZEROS: usize = 128 << 10;
+
+/// Writes zeros as a hole, and returns whether this succeeded.
+fn write_hole(file: c_int, offset: i64, length: usize) -> bool {
     const PUNCH: c_int = libc::FALLOC_FL_PUNCH_HOLE | libc::FALLOC_FL_KEEP_SIZE;
-    let length = content.len() as i64;
-    content.len() >= MANY
-        && disk::is_zero(content)
-        // SAFETY: The buffer has at least one byte.
-        && unsafe {
-            real::pwrite64(file, content.as_ptr().cast(), 1, offset + length - 1) == 1
-                && real::fallocate64(file, PUNCH, offset, length) == 0
-        }
+    let length = length as i64;
+    // SAFETY: The buffer has one byte.
+    unsafe {
+        real::pwrite64(file, [0u8].as_ptr().cast(), 1, offset + length - 1) == 1
+            && real::fallocate64(file, PUNCH, offset, length) == 0
+    }
 }
 
 /// # Safety
@@ -283,7 +283,7 @@ fn open_file(
         if let Some(before) = before.as_ref().filter(|_| flags & libc::O_TRUNC != 0) {
             outcome(disk.opened(path, true))?;
             let inode = std::os::unix::fs::MetadataExt::ino(before);
-            outcome(disk.before_change(inode, 0, before.len()))?;
+            outcome(disk.before_change(inode, 0..before.len(), Change::Zeros))?;
         }
         let file = open();
         if file >= 0 && writes {
@@ -319,7 +319,7 @@ unsafe extern "C" fn write(file: c_int, bytes: *const c_void, length: size_t) ->
         Some(place) => {
             // SAFETY: Has no preconditions.
             let from = unsafe { libc::lseek64(file, 0, libc::SEEK_CUR) };
-            place.before_write(u64::try_from(from).unwrap_or(0), length as u64)
+            place.before_write(u64::try_from(from).unwrap_or(0), length as u64, Change::Bytes)
         }
         None => Ok(()),
     });
@@ -341,8 +341,12 @@ unsafe extern "C" fn pwrite64(
 ) -> ssize_t {
     // SAFETY: The caller passes a valid buffer of this length.
     let content = unsafe { std::slice::from_raw_parts(bytes.cast::<u8>(), length) };
-    match before_write(file, offset, length as u64) {
-        Ok(()) if is_dropped(file) || write_as_hole(file, offset, content) => length as ssize_t,
+    let is_hole = length >= MANY_ZEROS && disk::is_zero(content);
+    let change = if is_hole { Change::Zeros } else { Change::Bytes };
+    match before_write(file, offset, length as u64, change) {
+        Ok(()) if is_dropped(file) || is_hole && write_hole(file, offset, length) => {
+            length as ssize_t
+        }
         // SAFETY: The caller upholds the contract.
         Ok(()) => unsafe { real::pwrite64(file, bytes, length, offset) },
         Err(error) if is_ignored(file, error) => length as ssize_t,
@@ -355,7 +359,7 @@ extern "C" fn ftruncate64(file: c_int, length: i64) -> c_int {
     let ready = place(file).and_then(|place| match place {
         Some(place) => {
             let (end, now) = (length.cast_unsigned(), place.length());
-            place.before_write(end.min(now), end.abs_diff(now))
+            place.before_write(end.min(now), end.abs_diff(now), Change::Zeros)
         }
         None => Ok(()),
     });
@@ -463,7 +467,7 @@ unsafe extern "C" fn pwritev64(
     // SAFETY: The caller passes this many slices.
     let all = unsafe { std::slice::from_raw_parts(slices, count as usize) };
     let length: size_t = all.iter().map(|slice| slice.iov_len).sum();
-    match before_write(file, offset, length as u64) {
+    match before_write(file, offset, length as u64, Change::Bytes) {
         Ok(()) if is_dropped(file) => length as ssize_t,
         // SAFETY: The caller upholds the contract.
         Ok(()) => unsafe { real::pwritev64(file, slices, count, offset) },
@@ -475,7 +479,7 @@ unsafe extern "C" fn pwritev64(
 /// Allocates space or punches a hole. Like a write, this is durable only after a sync.
 #[unsafe(no_mangle)]
 extern "C" fn fallocate64(file: c_int, mode: c_int, offset: i64, length: i64) -> c_int {
-    match before_write(file, offset, length.cast_unsigned()) {
+    match before_write(file, offset, length.cast_unsigned(), Change::Zeros) {
         // SAFETY: Has no preconditions.
         Ok(()) => unsafe { real::fallocate64(file, mode, offset, length) },
         Err(error) => fail(error),

@@ -21,6 +21,7 @@ mod random;
 mod real;
 mod scheduler;
 pub(crate) mod steps;
+mod timers;
 
 use std::time::Duration;
 
@@ -29,6 +30,7 @@ pub(crate) use disk::{CONTAINER, DiskId, DiskStats, LOG, Power, ReadFault, creat
 pub(crate) use hooks::cpu_seconds_of_children;
 pub(crate) use image::Image;
 pub(crate) use scheduler::Pid;
+pub(crate) use timers::after;
 
 /// Runs `main` as the first thread of a simulation. Must be called only once, before any other
 /// thread uses the replaced functions. The other threads stop when `main` returns.
@@ -38,6 +40,7 @@ pub(crate) fn run<T>(seed: u64, main: impl FnOnce() -> T) -> T {
         scheduler::die(&format!("reserving memory: {error}"));
     }
     scheduler::begin(seed);
+    start_process(None, timers::run);
     let result = main();
     scheduler::end();
     result

@@ -15,6 +15,7 @@ use super::context::Context;
 use super::disk::{Disk, DiskId};
 use super::random::Random;
 use super::real;
+use super::timers::Timers;
 
 /// Virtual time that each thread switch takes, in nanoseconds. Without it, the clock would stand
 /// still while threads only wake each other.
@@ -112,6 +113,7 @@ pub(super) struct State {
     pub(super) random: Random,
     pub(super) trace: Trace,
     pub(super) disks: Vec<Disk>,
+    pub(super) timers: Timers,
     threads: Vec<Thread>,
     /// Threads that have not exited, in the order in which they were started.
     live: Vec<ThreadId>,
@@ -178,6 +180,7 @@ pub(super) fn begin(seed: u64) {
         random: Random::new(seed),
         trace: Trace::default(),
         disks: Vec::new(),
+        timers: Timers::default(),
         threads: Vec::new(),
         live: Vec::new(),
         due: Vec::new(),
@@ -264,6 +267,13 @@ impl State {
         self.reschedule_all();
     }
 
+    /// Wakes a sleeping thread at this time, unless its sleep ends earlier.
+    pub(super) fn shorten_sleep(&mut self, id: ThreadId, at: u64) {
+        if let Doing::Sleeping { until } = self.threads[id.0].doing {
+            self.set_doing(id, Doing::Sleeping { until: until.min(at) });
+        }
+    }
+
     fn reschedule_all(&mut self) {
         for slot in 0..self.live.len() {
             let id = self.live[slot];
@@ -320,15 +330,23 @@ impl State {
 
     /// Chooses the next thread. If all threads are waiting, first moves the clock forward.
     fn choose(&mut self) -> ThreadId {
-        let next = self.due.iter().copied().min().unwrap_or(u64::MAX);
-        if next == u64::MAX {
+        // Most threads wait for much longer, so this branch is easy to predict.
+        let mut next = u64::MAX - 1;
+        self.ready.clear();
+        for (slot, due) in self.due.iter().enumerate() {
+            if *due <= next {
+                let due = self.now.max(*due);
+                if due < next {
+                    next = due;
+                    self.ready.clear();
+                }
+                self.ready.push(self.live[slot]);
+            }
+        }
+        if self.ready.is_empty() {
             die(&format!("deadlock, all threads are waiting for each other: {}", self.describe()));
         }
-        let now = self.now.max(next);
-        self.now = now;
-        self.ready.clear();
-        let ready = self.due.iter().zip(&self.live).filter(|(due, _)| **due <= now);
-        self.ready.extend(ready.map(|(_, id)| *id));
+        self.now = next;
         let chosen = self.ready[self.random.below(self.ready.len() as u64) as usize];
         self.now += SWITCH;
         let thread = &mut self.threads[chosen.0];
