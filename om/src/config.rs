@@ -72,10 +72,9 @@ pub struct Config {
     /// Maximum size of a block. It is large enough for most objects to need only one block, and
     /// small enough that retrying a failed write is cheap.
     pub block_size: u64,
-    /// Maximum size of a write that may start before its session is durable in the log. A leader
-    /// crash in that window leaks the write's blocks. A larger write waits until its session has
-    /// been fsynced.
-    pub small_write: u64,
+    /// Number of writes in quick succession after which the OM opens a bucket's sessions in
+    /// advance. This saves each further write a sync, but leaves unused sessions at the end.
+    pub spare_sessions_after: u32,
     /// Maximum size of an object that the OM stores inline. Zero disables inline objects.
     pub max_inline_size: u64,
     /// Maximum number of inline objects. At the limit, small objects are stored on the datanodes.
@@ -155,7 +154,7 @@ impl Config {
             replication,
             storage_classes: BTreeMap::new(),
             block_size: 128 * MIB,
-            small_write: 64 * KIB,
+            spare_sessions_after: 16,
             max_inline_size: 4 * KIB,
             max_inline_objects: 1_000_000,
             max_put: 5 * GIB,

@@ -6,9 +6,8 @@
 //! - This crate authorizes every call against the current rows. Write preconditions are checked in
 //!   `apply`.
 //! - A commit does not wait for the SCM: blocks come from a pool, and locations from a cache.
-//! - A write's blocks are in the log before its commit, so after a crash they are either linked to
-//!   an object or freed. Only the few blocks of a small write can leak (`small_write` in
-//!   `config.rs`).
+//! - A write's blocks are in the log before the writer gets them, so after a crash they are either
+//!   linked to an object or freed.
 //! - A small object needs no block. Its bytes are in the log entry of its commit.
 //! - Secrets are decrypted only here. The OM returns a secret only once, when it is created. After
 //!   that, it returns only keys derived from the secret.
@@ -34,6 +33,7 @@ mod policy_cache;
 mod row_cache;
 mod secrets;
 mod service;
+mod spare_sessions;
 mod text_cache;
 
 pub use config::{Config, ConfigError, MasterKey};

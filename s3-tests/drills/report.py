@@ -113,10 +113,6 @@ def simulations(sim, entries, previous=""):
         ),
         "### Open violations",
         *(failures or ["None in these seeds."]),
-        paragraph(
-            """The checks accept one known leak: if the OM leader fails during a write of up to 64
-            KiB, its block may never be freed. See [Limits](durability.md#limits)."""
-        ),
         "### Faults, effects and checks",
         "A fault that is missing from this table was not tested.",
         table(["scenario", "event", "times", "seeds"], coverage),

@@ -34,6 +34,9 @@ pub(crate) struct Machine {
     pub(crate) has_damaged_log: bool,
     /// Asks the leader of this machine's Raft group to remove it. `None` if it is not a member.
     pub(crate) leave_group: Option<Box<dyn Fn()>>,
+    /// Asks the SCM to decommission this datanode, or to cancel that. `None` if the machine must
+    /// stay in service.
+    pub(crate) decommission: Option<Box<dyn Fn(scm_api::DecommissionAction)>>,
     /// Asks the process to hand over its leadership and exit.
     pub(crate) stop: Arc<Notify>,
 }
@@ -81,6 +84,7 @@ impl Machine {
             has_bad_data: false,
             has_damaged_log: false,
             leave_group: None,
+            decommission: None,
             stop: Arc::default(),
         }
     }

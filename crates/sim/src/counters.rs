@@ -18,6 +18,7 @@ const RECOVERY: &[&str] = &[
     "datanode_containers_fetched",
     "datanode_disk_failures",
     "om_sessions_expired_total",
+    "om_spare_sessions_used_total",
     "raft_wal_torn_writes",
     "scm_deletions_repeated_total",
     "scm_repairs_begun_total",

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::ValueEnum;
+use scm_api::DecommissionAction::{Cancel, Start};
 
 use crate::cluster::{Cluster, Machine};
 use crate::network::Link;
@@ -40,12 +41,13 @@ pub(crate) enum Fault {
     KillAtStep,
     LongOutage,
     RemoveMember,
+    Decommission,
 }
 
 impl Fault {
     /// Returns whether this fault exists only in a whole cluster.
     pub(crate) fn needs_cluster(self) -> bool {
-        self == Self::Stop || self.is_destructive()
+        matches!(self, Self::Stop | Self::Decommission) || self.is_destructive()
     }
 
     /// Returns whether this fault takes a machine's data or vote away. Such a fault hits only
@@ -82,6 +84,7 @@ impl Fault {
             && (machine.is_expendable || !self.is_destructive())
             && (machine.has_blocks || !self.damages_blocks())
             && (machine.leave_group.is_some() || self != Self::RemoveMember)
+            && (machine.decommission.is_some() || self != Self::Decommission)
     }
 }
 
@@ -196,6 +199,10 @@ impl Nemesis {
                 cluster.machines[at].leave_group.iter().for_each(|leave| leave());
                 // A member asks for admission when it starts.
                 self.end_later(millis(100..5000), End::Restart(at));
+            }
+            Fault::Decommission => {
+                let action = [Start, Cancel][os::below(2) as usize];
+                cluster.machines[at].decommission.iter().for_each(|ask| ask(action));
             }
             Fault::Freeze
             | Fault::Pause

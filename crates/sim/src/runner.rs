@@ -21,10 +21,10 @@ const EXPECTED_EVENTS: &str = "
     BadRead DroppedWrite FailedSync FailedWrite FlippedBit InterruptedSync LostMessage LostName
     LostPage NoSpace SlowSync TornPage FaultsInFirstStart RemovedMember
     datanode_blocks_fetched datanode_containers_fetched om_sessions_expired_total
-    scm_deletions_repeated_total
-    CheckedCommit CheckedCreation CheckedLeaks CheckedLeaksAfterClockJump CheckedListing
-    CheckedObject CheckedQuota CheckedReplicas CheckedRows CheckedScrubber CheckedUpgrade
-    CheckedUpload CheckedVersion";
+    om_spare_sessions_used_total scm_deletions_repeated_total
+    CheckedCommit CheckedCreation CheckedDecommission CheckedLeaks CheckedLeaksAfterClockJump
+    CheckedListing CheckedObject CheckedQuota CheckedReplicas CheckedRows CheckedScrubber
+    CheckedUpgrade CheckedUpload CheckedVersion";
 
 /// Options that determine, together with the seed, what happens in a simulation.
 #[derive(Debug, Clone, Args)]

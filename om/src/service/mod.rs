@@ -72,6 +72,7 @@ use crate::oidc::Oidc;
 use crate::policy_cache::PolicyCache;
 use crate::row_cache::RowCache;
 use crate::secrets::{SealError, SecretSeal, SigningKeys};
+use crate::spare_sessions::SpareSessions;
 use crate::{Config, ConfigError};
 pub use services::ServiceDirectory;
 
@@ -105,6 +106,7 @@ pub struct OmService {
     entropy: Arc<dyn Entropy>,
     ids: ObjectIds,
     pool: BlockPool,
+    spare_sessions: Arc<SpareSessions>,
     inline: InlinePolicy,
     locations: Locations,
     tokens: Tokens,
@@ -218,8 +220,18 @@ impl OmService {
         background
             .start(EventLimits::new(log.clone(), &config.notifications), config.cleanup_every);
 
+        let ids = ObjectIds::new(group, shutdown.clone());
+        let spare_sessions = SpareSessions::start(
+            config.spare_sessions_after,
+            log.clone(),
+            ids.clone(),
+            pool.clone(),
+            Arc::clone(&clock),
+            shutdown,
+        );
         Ok(Arc::new(Self {
-            ids: ObjectIds::new(group, shutdown),
+            ids,
+            spare_sessions,
             inline: InlinePolicy::new(&config),
             config,
             log,

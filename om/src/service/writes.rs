@@ -273,24 +273,26 @@ impl OmService {
                 .unwrap_or(u32::MAX)
                 .min(MAX_BLOCKS),
         };
-        let object =
-            self.ids.next(deadline).await.map_err(|error| NoSession::Call(error.into()))?;
         let replication = storage.as_ref().map(|storage| storage.replication);
-        let kept = replication.unwrap_or(bucket.replication);
-        let (handed_out, blocks) = self.lease(kept, count, &[], caller, deadline).await?;
-        let session = Session { object, bucket: bucket.id, opened: self.clock.stamp() };
+        let is_plain = count == 1 && sealing.is_none() && storage.is_none();
+        let spare = is_plain.then(|| self.spare_sessions.take(bucket.id, bucket.replication));
         let (encryption, seal_with) =
             sealing.map(|Sealing { noted, seal_with }| (noted, seal_with)).unzip();
-        let noted = OpenSession { session, blocks: handed_out, encryption, storage };
-        let noted = match size {
-            Some(size) if size <= self.config.small_write => self.log.propose_unawaited(noted),
-            _ => self
-                .log
-                .propose(None, noted, deadline)
-                .await
-                .map_err(|error| error.map_rejection(|never| match never {})),
+        let (session, blocks) = match spare.flatten() {
+            Some(spare) => {
+                (spare.session, self.with_tokens(vec![spare.block], caller, deadline).await?)
+            }
+            None => {
+                let object =
+                    self.ids.next(deadline).await.map_err(|error| NoSession::Call(error.into()))?;
+                let kept = replication.unwrap_or(bucket.replication);
+                let (handed_out, blocks) = self.lease(kept, count, &[], caller, deadline).await?;
+                let session = Session { object, bucket: bucket.id, opened: self.clock.stamp() };
+                let open = OpenSession { session, blocks: handed_out, encryption, storage };
+                self.record_session(open, deadline).await.map_err(NoSession::Call)?;
+                (session, blocks)
+            }
         };
-        noted.map_err(NoSession::Call)?;
         let session = api::WriteSession { replication, ..session.into_api() };
         Ok(api::OpenedKey {
             session,
@@ -300,6 +302,20 @@ impl OmService {
             needed_acl: false,
             inline_until: None,
         })
+    }
+
+    /// Appends a session to the log. Waits until a majority has stored it, unless it has no block
+    /// that could leak.
+    async fn record_session<R>(
+        &self,
+        open: OpenSession,
+        deadline: Instant,
+    ) -> Result<(), CallError<R>> {
+        if open.blocks.is_empty() {
+            return self.log.propose_unawaited(open);
+        }
+        let recorded = self.log.propose(None, open, deadline).await;
+        recorded.map_err(|error| error.map_rejection(|never| match never {}))
     }
 
     /// Takes blocks from the pool, and adds tokens for writing them.
@@ -316,8 +332,19 @@ impl OmService {
             .take(replication, count, exclude, deadline)
             .await
             .map_err(NoSession::NoBlocks)?;
+        let blocks = leased.iter().map(|leased| leased.block).collect();
+        Ok((blocks, self.with_tokens(leased, caller, deadline).await?))
+    }
+
+    /// Returns the locations of leased blocks, with tokens for writing them.
+    async fn with_tokens<R>(
+        &self,
+        leased: Vec<LeasedBlock>,
+        caller: &str,
+        deadline: Instant,
+    ) -> Result<Vec<BlockLocation>, NoSession<R>> {
         if leased.is_empty() {
-            return Ok((Vec::new(), Vec::new()));
+            return Ok(Vec::new());
         }
         let sealer = self
             .tokens
@@ -326,7 +353,6 @@ impl OmService {
             .map_err(|why| NoSession::NoBlocks(NoBlocks::Other(why)))?;
         let length = self.config.block_size;
         let lifetime = self.config.write_token_lifetime.into();
-        let blocks = leased.iter().map(|leased| leased.block).collect();
         let locate = |LeasedBlock { block, pipeline, replicas }: LeasedBlock| BlockLocation {
             token: sealer.seal(block, Access::Write, length, lifetime, caller),
             block,
@@ -335,7 +361,7 @@ impl OmService {
             length,
             inline: None,
         };
-        Ok((blocks, leased.into_iter().map(locate).collect()))
+        Ok(leased.into_iter().map(locate).collect())
     }
 
     pub(super) async fn allocate_blocks(

@@ -43,8 +43,8 @@ pub(crate) struct Deployment {
     pub(crate) oms: Vec<Endpoint>,
     pub(crate) scms: Vec<Endpoint>,
     pub(crate) compaction: CompactionPolicy,
-    /// See [`om::Config::small_write`].
-    pub(crate) small_write: u64,
+    /// See [`om::Config::spare_sessions_after`].
+    pub(crate) spare_sessions_after: u32,
     /// See [`om::Config::max_inline_objects`].
     pub(crate) max_inline_objects: u64,
     /// Blocks that gateways have tried to commit, with their lengths.
@@ -162,9 +162,9 @@ impl Start {
         let config = HostConfig {
             compaction: self.node.deployment.compaction.clone(),
             wal: WalOptions {
-                segment_bytes: 1 << 20,
+                segment_bytes: 384 << 10,
                 cache_bytes: 256 << 10,
-                garbage_bytes: 2 << 20,
+                garbage_bytes: 768 << 10,
                 max_command_bytes: 160 << 10,
             },
             ..HostConfig::new(self.node.dir.join("raft"), self.role)
@@ -245,7 +245,7 @@ impl Start {
         tokio::spawn(flaws::free_shared_blocks(machine.clone(), self.scm_client()));
         let config = om::Config {
             block_size: BLOCK_SIZE as u64,
-            small_write: self.node.deployment.small_write,
+            spare_sessions_after: self.node.deployment.spare_sessions_after,
             max_inline_objects: self.node.deployment.max_inline_objects,
             min_part: 1,
             session_lifetime: seconds(15),

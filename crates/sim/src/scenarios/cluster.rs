@@ -12,9 +12,11 @@ use om_api::{
 use raft_node::{CompactionPolicy, Core};
 use rpc::{LeaderCaller, PeerRole};
 use runtime::Shutdown;
+use scm_api::DecommissionAction::Start;
+use scm_api::{Decommission, Scm};
 use types::{BucketName, BucketPath, Endpoint};
 
-use super::inspector::Inspector;
+use super::inspector::{Drain, Inspector, scm_client};
 use super::upgrade::SavedDisks;
 use super::{Plan, Report, coverage, group, watch_panics};
 use crate::cluster::{Cluster, Machine, Violations};
@@ -43,7 +45,7 @@ pub(super) struct Settings {
     oms: u64,
     datanodes: u64,
     compaction: CompactionPolicy,
-    small_write: u64,
+    spare_sessions_after: u32,
     max_inline_objects: u64,
 }
 
@@ -54,7 +56,7 @@ impl Settings {
             oms,
             datanodes,
             compaction: group::compaction(60),
-            small_write: os::below(2) * (64 << 10),
+            spare_sessions_after: [0, 4, 16][os::below(3) as usize],
             // Small objects are stored on datanodes, inline, or in both places.
             max_inline_objects: [0, 8, u64::MAX][os::below(3) as usize],
         }
@@ -63,20 +65,27 @@ impl Settings {
     /// Returns settings with a short log, with which the script uses every way to store an object.
     pub(super) fn for_crashes() -> Self {
         let compaction = group::compaction(10);
-        let small_write = 32 << 10;
-        Self { oms: 3, datanodes: 3, compaction, small_write, max_inline_objects: u64::MAX }
+        let spare_sessions_after = 1;
+        Self {
+            oms: 3,
+            datanodes: 3,
+            compaction,
+            spare_sessions_after,
+            max_inline_objects: u64::MAX,
+        }
     }
 }
 
 /// Creates the machines.
 pub(super) fn build(dir: &Path, settings: Settings) -> (Cluster, Inspector, Client) {
-    let Settings { oms, datanodes, compaction, small_write, max_inline_objects } = settings;
+    let Settings { oms, datanodes, compaction, spare_sessions_after, max_inline_objects } =
+        settings;
     let deployment = Arc::new(Deployment {
         network: Network::default(),
         oms: endpoints("om", oms),
         scms: endpoints("scm", 3),
         compaction,
-        small_write,
+        spare_sessions_after,
         max_inline_objects,
         written: Default::default(),
     });
@@ -88,6 +97,7 @@ pub(super) fn build(dir: &Path, settings: Settings) -> (Cluster, Inspector, Clie
         deployment: Arc::clone(&deployment),
         violations: Violations::default(),
     };
+    builder.allow_decommission();
     let violations = inspector.violations.clone();
     let client =
         Client::new(builder.add(&endpoints("gateway", 2), Role::Gateway), violations.clone());
@@ -118,6 +128,20 @@ impl Builder<'_> {
             }));
         }
         members
+    }
+
+    /// Chooses the datanode that may be decommissioned, if three others remain.
+    fn allow_decommission(&mut self) {
+        let mut datanodes: Vec<_> = self.machines.iter_mut().filter(|one| one.has_blocks).collect();
+        let count = datanodes.len() as u64;
+        if let Some(machine) = datanodes.get_mut(os::below(count) as usize).filter(|_| count > 3) {
+            let (deployment, name) = (Arc::clone(&self.deployment), machine.endpoint.0.clone());
+            machine.decommission = Some(Box::new(move |action| {
+                let scm = scm_client(&deployment, PeerRole::Admin);
+                let request = Decommission { datanode: name.clone(), action };
+                tokio::spawn(async move { scm.decommission(context(), request).await });
+            }));
+        }
     }
 
     fn add<T: Clone>(&mut self, all: &[Endpoint], role: fn(Probe<T>) -> Role) -> Vec<Probe<T>> {
@@ -266,6 +290,14 @@ async fn phases(
         inspector.check_replicas().await
     })
     .await?;
+    if nemesis.counts.contains_key(&Fault::Decommission) {
+        // Only a drain without faults shows whether each block keeps three copies.
+        cluster.machines.iter().flat_map(|one| &one.decommission).for_each(|ask| ask(Start));
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        let mut drain = Drain::default();
+        let check = async || inspector.check_decommission(&mut drain).await;
+        eventually(cluster, "decommission its datanode", HEALS_WITHIN, check).await?;
+    }
     for workload in workloads {
         eventually(cluster, "return its objects", SERVES_WITHIN, async || {
             workload.verify(client).await

@@ -2,8 +2,7 @@
 //!
 //! The script formats the disks, sends each kind of write, frees blocks, closes a container, sends
 //! a snapshot and copies replicas. After the cut, the interrupted request must have taken effect
-//! completely or not at all, its retry must succeed, and no block may be lost. Only the
-//! blocks of small writes may leak.
+//! completely or not at all, its retry must succeed, and no block may be lost or leak.
 
 use std::path::Path;
 use std::time::Duration;

@@ -3,7 +3,7 @@
 //!
 //! A check returns an error while the cluster may still be working on the problem.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
@@ -13,6 +13,7 @@ use datanode_api::{BlockAccess, ReadBlock};
 use futures_util::TryStreamExt;
 use raft_node::{Core, StateDigest, TableMachine};
 use rpc::{LeaderCaller, PeerRole};
+use scm_api::OperationalState::{Decommissioned, InService};
 use scm_api::token::{Access, BlockToken, Target};
 use scm_api::{ContainerPageRequest, Scm, ScmClient};
 use tables::{ReadTables, StorageFault, Visit};
@@ -27,6 +28,14 @@ use crate::roles::{context, live_blocks};
 type Invariants = fn(&dyn ReadTables) -> Result<Vec<String>, StorageFault>;
 /// Intact copies of a block, by the number in the name of their datanode.
 type Copies = BTreeMap<usize, BytesMut>;
+
+/// Results of the earlier checks of a datanode that is being decommissioned.
+#[derive(Default)]
+pub(super) struct Drain {
+    was_draining: bool,
+    /// Blocks that have had three copies.
+    complete: BTreeSet<BlockId>,
+}
 
 pub(super) struct Inspector {
     pub(super) deployment: Arc<Deployment>,
@@ -98,12 +107,39 @@ impl Inspector {
         Ok(())
     }
 
-    /// Checks that the datanodes have no blocks besides those of objects and parts. The blocks of
-    /// small writes may leak by design (see [`om::Config::small_write`]), so they are exempt.
+    /// Checks that no datanode is still draining, and that a decommissioned one has no blocks.
+    /// Between calls, no block may fall below three copies. No fault may be active.
+    pub(super) async fn check_decommission(&self, drain: &mut Drain) -> Result<(), String> {
+        let datanodes = self.scm(PeerRole::Admin).datanodes(context(), ()).await;
+        let datanodes = datanodes.map_err(|error| error.to_string())?;
+        let Some(info) = datanodes.iter().find(|one| one.operational_state != InService) else {
+            return Ok(());
+        };
+        let is_finished = info.operational_state == Decommissioned;
+        let is_leaving = |number: &usize| format!("dn-{number}") == info.name;
+        let (found, live) = (self.copies(|_| true).await?, self.live().await?);
+        for (block, copies) in found.iter().filter(|(block, _)| live.contains_key(block)) {
+            let is_gone = |number: &&usize| is_finished && drain.was_draining && is_leaving(number);
+            if copies.len() - copies.keys().filter(is_gone).count() >= 3 {
+                drain.complete.insert(*block);
+            } else if drain.complete.contains(block) {
+                let what = format!("{block} has too few copies: {:?}, {info:?}", copies.keys());
+                self.violations.add(what);
+            }
+        }
+        drain.was_draining = !is_finished;
+        // A datanode that was dead for a while can return with its old replicas.
+        if !is_finished || found.values().any(|copies| copies.keys().any(is_leaving)) {
+            return Err(format!("a datanode is still draining: {info:?}"));
+        }
+        count("CheckedDecommission");
+        Ok(())
+    }
+
+    /// Checks that the datanodes have no blocks besides those of objects and parts.
     pub(super) async fn check_leaks(&self) -> Result<(), String> {
-        let (live, written) = (self.live().await?, self.deployment.written.lock().clone());
-        let is_large = |block: &BlockId| written.get(block) > Some(&self.deployment.small_write);
-        let unused = self.copies(|block| !live.contains_key(block) && is_large(block)).await?;
+        let live = self.live().await?;
+        let unused = self.copies(|block| !live.contains_key(block)).await?;
         let leaked = unused.iter().filter(|(_, copies)| !copies.is_empty());
         let leaked: BTreeMap<_, _> = leaked.map(|(block, copies)| (block, copies.keys())).collect();
         if !leaked.is_empty() {
@@ -125,8 +161,7 @@ impl Inspector {
     }
 
     fn scm(&self, role: PeerRole) -> ScmClient {
-        let connector = self.deployment.network.connect(&Endpoint("inspector".to_owned()), role);
-        ScmClient(Arc::new(LeaderCaller::new(&*connector, &self.deployment.scms)))
+        scm_client(&self.deployment, role)
     }
 
     async fn live(&self) -> Result<BTreeMap<BlockId, u64>, String> {
@@ -151,8 +186,7 @@ impl Inspector {
         let keys = keys.map_err(|error| error.to_string())?;
         let key = keys.sealing().ok_or("the SCM has no token key")?;
         let written = self.deployment.written.lock().clone();
-        let mut found = BTreeMap::<BlockId, Copies>::new();
-        for (block, length) in written.into_iter().filter(|(block, _)| is_wanted(block)) {
+        let request = |(block, length)| {
             let token = BlockToken {
                 target: Target::Block(block),
                 access: Access::Read,
@@ -160,16 +194,25 @@ impl Inspector {
                 expires: Timestamp(u64::MAX),
                 caller: "inspector".to_owned(),
             };
-            let request = ReadBlock { block, token: token.seal(key), offset: 0, length };
-            let copies = found.entry(block).or_default();
-            for (number, datanode) in (1..).zip(&self.datanodes) {
-                let copy = datanode.run(|datanode| read(datanode, request.clone())).await;
-                let copy = copy.ok_or_else(|| format!("dn-{number} does not respond"))?;
-                copies.extend(copy.map(|copy| (number, copy)));
+            ReadBlock { block, token: token.seal(key), offset: 0, length }
+        };
+        let wanted = written.into_iter().filter(|(block, _)| is_wanted(block));
+        let requests: Arc<[ReadBlock]> = wanted.map(request).collect();
+        let mut found: BTreeMap<_, _> =
+            requests.iter().map(|one| (one.block, Copies::new())).collect();
+        for (number, datanode) in (1..).zip(&self.datanodes) {
+            let copies = datanode.run(|datanode| read_all(datanode, requests.clone())).await;
+            for (block, copy) in copies.ok_or_else(|| format!("dn-{number} does not respond"))? {
+                found.entry(block).or_default().insert(number, copy);
             }
         }
         Ok(found)
     }
+}
+
+pub(super) fn scm_client(deployment: &Deployment, role: PeerRole) -> ScmClient {
+    let connector = deployment.network.connect(&Endpoint("inspector".to_owned()), role);
+    ScmClient(Arc::new(LeaderCaller::new(&*connector, &deployment.scms)))
 }
 
 /// Digest of a member, with a hash of the inline data that [`TableMachine::digest`] skips.
@@ -201,8 +244,17 @@ fn full_digest<C: Core>(machine: &TableMachine<C>) -> Result<FullDigest, Storage
     })
 }
 
-async fn read(datanode: Arc<Datanode>, request: ReadBlock) -> Option<BytesMut> {
+/// Returns the blocks of which this datanode has an intact copy.
+async fn read_all(datanode: Arc<Datanode>, requests: Arc<[ReadBlock]>) -> Vec<(BlockId, BytesMut)> {
     datanode.ready().await;
     let here = Replica { datanode: DatanodeId(0), endpoint: Endpoint(String::new()) };
-    datanode.read(&here, context(), request).await.ok()?.stream.try_collect().await.ok()
+    let mut copies = Vec::new();
+    for request in requests.iter() {
+        if let Ok(data) = datanode.read(&here, context(), request.clone()).await
+            && let Ok(copy) = data.stream.try_collect().await
+        {
+            copies.push((request.block, copy));
+        }
+    }
+    copies
 }

@@ -8,8 +8,8 @@ use super::{ApplyResult, Never};
 use crate::rows::{self, Session, SessionEncryption, SessionRow, Storage, session_key};
 use crate::tables::OPEN_KEYS;
 
-/// Records which blocks were allocated for a write. A small write does not wait for this entry,
-/// because its commit follows in the same log.
+/// Records which blocks were allocated for a write. A write without blocks does not wait for this
+/// entry, because its commit follows in the same log.
 ///
 /// If the leader fails in the few milliseconds before a majority has stored the entry, the entry
 /// may be lost. The commit then finds no session and is rejected, and the client retries the write.
