@@ -227,6 +227,7 @@ impl Config {
             create_within: self.pipeline_create_within.into(),
             lost_after: self.pipeline_lost_after.into(),
             quasi_close_after: self.quasi_close_after.into(),
+            min_free: self.min_free_space,
         }
     }
 

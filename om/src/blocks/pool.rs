@@ -221,7 +221,8 @@ impl BlockPool {
             let pool = self.clone();
             self.0.scm_handle.shutdown.spawn_until(async move {
                 let _one_at_a_time = pool.0.refilling.lock().await;
-                if let Err(error) =
+                // `note_full` reports full storage.
+                if let Err(NoBlocks::Other(error)) =
                     pool.refill(replication, 0, &[], Instant::now() + SCM_TIMEOUT).await
                 {
                     tracing::warn!(

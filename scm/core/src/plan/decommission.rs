@@ -84,6 +84,7 @@ mod tests {
             create_within: DEAD_AFTER,
             lost_after: DEAD_AFTER,
             quasi_close_after: DEAD_AFTER,
+            min_free: 0,
         };
         let (nodes, mut waiting) = (world.nodes(), Waiting::default());
         plan_pipelines(&world.tables, &world.view, &nodes, &mut waiting, &policy).expect("reads")

@@ -31,6 +31,8 @@ pub struct PipelinePolicy {
     /// How long the leader waits for dead members to return after a pipeline has lost its majority.
     /// After that, it assumes that only the surviving members hold replicas.
     pub quasi_close_after: Millis,
+    /// Minimum free space for a datanode to accept new blocks.
+    pub min_free: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -216,8 +218,13 @@ fn plan_new(
     nodes: &Nodes,
     policy: &PipelinePolicy,
 ) -> Option<PipelineAction> {
-    // `whole` excludes pipelines that lost a member, because they are due for replacement. `total`
-    // includes them, and is capped so that a flapping datanode does not accumulate pipelines.
+    // One full datanode can be a member of every pipeline, so plan without the full ones. If too few
+    // others are left, the storage is full, and space does not matter.
+    let has_room = |node: &Node| node.space.has_room(policy.min_free);
+    let with_room = nodes.available().filter(|(_, node)| has_room(node)).count();
+    let is_usable = |node: &Node| has_room(node) || with_room < replication.copies();
+    // `whole` excludes pipelines that have a lost or a full member. `total` includes them, and is
+    // capped so that a flapping datanode does not accumulate pipelines.
     let mut whole: BTreeMap<DatanodeId, u32> = BTreeMap::new();
     let mut total: BTreeMap<DatanodeId, u32> = BTreeMap::new();
     for (id, row) in rows
@@ -226,7 +233,9 @@ fn plan_new(
     {
         let is_being_made = row.phase == PipelinePhase::Allocated;
         let counts = row.datanodes().all(|member| {
-            is_fit(*id, member, nodes, policy) || is_being_made && nodes.is_healthy(member)
+            let is_up =
+                is_fit(*id, member, nodes, policy) || is_being_made && nodes.is_healthy(member);
+            is_up && nodes.0.get(&member).is_some_and(is_usable)
         });
         for member in row.datanodes() {
             *total.entry(member).or_default() += 1;
@@ -243,6 +252,7 @@ fn plan_new(
     let has_whole = whole.values().any(|count| *count > 0);
     let mut candidates: Vec<(u32, DatanodeId, &Node)> = nodes
         .available()
+        .filter(|(_, node)| is_usable(node))
         .filter(|(id, _)| !has_whole || count(&total, *id) < wanted * 2)
         .map(|(id, node)| (count(&whole, id), id, node))
         .collect();
@@ -306,6 +316,7 @@ mod tests {
             create_within: CREATE_WITHIN,
             lost_after: Millis(30_000),
             quasi_close_after: QUASI_CLOSE_AFTER,
+            min_free: 1_000,
         }
     }
 
@@ -503,5 +514,24 @@ mod tests {
             }
         };
         plan(world).into_iter().filter(is_about).collect()
+    }
+
+    #[test]
+    fn a_full_datanode_in_every_pipeline_causes_a_new_one_without_it() {
+        let mut world = World::with_datanodes(4);
+        world.open_pipeline([1, 2, 3]);
+        world.open_pipeline([1, 3, 4]);
+        let plan = |world: &World| {
+            let (nodes, policy) = (world.nodes(), policy([Replication::Three]));
+            plan_pipelines(&world.tables, &world.view, &nodes, &mut Waiting::default(), &policy)
+                .expect("reads")
+        };
+        assert_eq!(plan(&world), []);
+        world.set_remaining(1, 0);
+        let actions = plan(&world);
+        let [PipelineAction::Create { members, .. }] = &actions[..] else { panic!("{actions:?}") };
+        assert!(!members.contains(&DatanodeId(1)));
+        world.set_remaining(2, 0);
+        assert_eq!(plan(&world), [], "no three datanodes have room");
     }
 }
