@@ -218,8 +218,8 @@ fn plan_new(
     nodes: &Nodes,
     policy: &PipelinePolicy,
 ) -> Option<PipelineAction> {
-    // One full datanode can be a member of every pipeline, so plan without the full ones. If too few
-    // others are left, the storage is full, and space does not matter.
+    // One full datanode can be a member of every pipeline, so plan without the full ones. If too
+    // few others are left, the storage is full, and space does not matter.
     let has_room = |node: &Node| node.space.has_room(policy.min_free);
     let with_room = nodes.available().filter(|(_, node)| has_room(node)).count();
     let is_usable = |node: &Node| has_room(node) || with_room < replication.copies();
@@ -521,17 +521,12 @@ mod tests {
         let mut world = World::with_datanodes(4);
         world.open_pipeline([1, 2, 3]);
         world.open_pipeline([1, 3, 4]);
-        let plan = |world: &World| {
-            let (nodes, policy) = (world.nodes(), policy([Replication::Three]));
-            plan_pipelines(&world.tables, &world.view, &nodes, &mut Waiting::default(), &policy)
-                .expect("reads")
-        };
-        assert_eq!(plan(&world), []);
+        assert_eq!(plan(&mut world), []);
         world.set_remaining(1, 0);
-        let actions = plan(&world);
+        let actions = plan(&mut world);
         let [PipelineAction::Create { members, .. }] = &actions[..] else { panic!("{actions:?}") };
         assert!(!members.contains(&DatanodeId(1)));
         world.set_remaining(2, 0);
-        assert_eq!(plan(&world), [], "no three datanodes have room");
+        assert_eq!(plan(&mut world), [], "no three datanodes have room");
     }
 }
