@@ -263,7 +263,7 @@ struct Call {
     pid: Pid,
     method: MethodId,
     cx: CallContext,
-    /// Time that is left. Each process has its own monotonic clock, so a deadline cannot be sent.
+    /// Time until the deadline. Each process has its own monotonic clock.
     left: Duration,
     request: Bytes,
     /// Receives `None` if the network has lost the response.
@@ -324,7 +324,7 @@ impl Caller for Remote {
         let call = Call { pid, method, cx, left, request, reply, is_answered: is_answered.clone() };
         let route = Arc::clone(&self.0);
         os::after(delay, move || drop(runtime.spawn(route.serve(call))));
-        // As with TCP, a response that has been sent arrives before the end of the connection.
+        // A response that has been sent arrives before the connection ends, as it does in TCP.
         let ended = async {
             connections.started().await;
             if is_answered.load(Ordering::Relaxed) {

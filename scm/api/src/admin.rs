@@ -39,7 +39,7 @@ pub struct DatanodeInfo {
     pub operational_state: OperationalState,
 }
 
-/// Role that an administrator has given a datanode. Ozone calls it `NodeOperationalState`.
+/// Administrative state of a datanode. Ozone calls it `NodeOperationalState`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Encode, Decode)]
 #[cbor(index_only)]
 pub enum OperationalState {

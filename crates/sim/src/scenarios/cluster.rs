@@ -291,7 +291,7 @@ async fn phases(
     })
     .await?;
     if nemesis.counts.contains_key(&Fault::Decommission) {
-        // Only a drain without faults shows whether each block keeps three copies.
+        // Faults also remove copies, so count them during a drain that has no faults.
         cluster.machines.iter().flat_map(|one| &one.decommission).for_each(|ask| ask(Start));
         tokio::time::sleep(Duration::from_millis(100)).await;
         let mut drain = Drain::default();

@@ -47,8 +47,8 @@ impl Change for RegisterDatanode {
 }
 
 impl RegisterDatanode {
-    /// Returns the phase of a new datanode. If it has lost its disks while it was draining, the
-    /// administrator still wants it to leave.
+    /// Returns the phase of a new datanode. A datanode that was wiped while it was draining gets a
+    /// new id, but must keep draining.
     fn inherited_phase(
         &self,
         tables: &dyn ReadTables,
