@@ -185,6 +185,11 @@ pub struct ContainerRow {
     /// or if the replica is complete.
     #[n(11)]
     pub expected_blocks: Option<u64>,
+    /// Free pages that may still be allocated in the file. Holes are punched after the row is
+    /// committed, and are durable only after the next sync, so they are punched again at startup.
+    #[n(12)]
+    #[cbor(default)]
+    pub pending_holes: Vec<Span>,
 }
 
 impl ContainerRow {
@@ -202,6 +207,7 @@ impl ContainerRow {
             damaged: 0,
             lacks_blocks: false,
             expected_blocks: None,
+            pending_holes: Vec::new(),
         }
     }
 

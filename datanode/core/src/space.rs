@@ -1,5 +1,7 @@
 //! Space management in a container's file: extent sizes, free spans and hole punching.
 
+use minicbor::{Decode, Encode};
+
 /// Size of a chunk. Each chunk of a block has its own checksum.
 pub const CHUNK_BYTES: u64 = 64 * 1024;
 
@@ -7,9 +9,11 @@ pub const CHUNK_BYTES: u64 = 64 * 1024;
 pub const PAGE: u64 = 4096;
 
 /// Half-open range of bytes in a file: `start` is included, `end` is not.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub struct Span {
+    #[n(0)]
     pub start: u64,
+    #[n(1)]
     pub end: u64,
 }
 

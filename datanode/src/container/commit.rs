@@ -9,7 +9,7 @@ use tracing::warn;
 use types::{ContainerId, PipelineId};
 
 use super::{Container, drop_tombstones, progress_draft};
-use crate::disk::{Changes, Disk, DiskError, Need, is_full};
+use crate::disk::{Changes, Disk, DiskError, Holes, Need, is_full};
 
 /// Number of flushed containers and rows, for log messages.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -48,7 +48,7 @@ pub(crate) fn flush(
     }
     let mut parts = Vec::with_capacity(dirty.len());
     let stored = store(disk, &mut dirty, group, &mut parts);
-    let (flushed, punch) = match stored {
+    let (flushed, mut holes) = match stored {
         Ok(stored) => stored,
         Err(error) => {
             for part in parts {
@@ -62,23 +62,8 @@ pub(crate) fn flush(
     for part in parts {
         part.container.live.lock().flushing.clear();
     }
-    for (id, span) in punch {
-        let Some(container) =
-            dirty.iter().find(|container| container.id == id && !container.is_gone())
-        else {
-            continue;
-        };
-        match container.file()?.punch(span) {
-            Err(error) if is_full(&error) => {
-                warn!(
-                    container = %id,
-                    ?span,
-                    "cannot release freed space because the disk is full; it stays allocated"
-                )
-            }
-            punched => punched
-                .map_err(|error| disk.fails("punching a hole in a container file", &error))?,
-        }
+    for container in dirty.iter().filter(|container| !container.is_gone()) {
+        container.punch(holes.remove(&container.id).unwrap_or_default())?;
     }
     Ok(flushed)
 }
@@ -90,7 +75,7 @@ fn store(
     dirty: &mut [Arc<Container>],
     group: Option<(PipelineId, &GroupRow)>,
     parts: &mut Vec<Part>,
-) -> Result<(Flushed, Vec<(ContainerId, Span)>), DiskError> {
+) -> Result<(Flushed, Holes), DiskError> {
     let is_own =
         |container: &Container| group.is_some_and(|(pipeline, _)| container.pipeline() == pipeline);
     dirty.sort_by_key(|container| is_own(container));
@@ -150,6 +135,35 @@ impl Part {
 const SPANS_A_RECORD: usize = 4096;
 
 impl Container {
+    /// Punches the pending holes of the committed row. The next flush syncs the file and removes
+    /// them from the row, except for those that a full disk has refused.
+    pub(super) fn punch(&self, holes: Vec<Span>) -> Result<(), DiskError> {
+        if holes.is_empty() {
+            return Ok(());
+        }
+        let file = self.file()?;
+        let mut refused = Vec::new();
+        for hole in holes {
+            match file.punch(hole) {
+                Err(error) if is_full(&error) => refused.push(hole),
+                punched => punched.map_err(|error| {
+                    self.disk.fails("punching a hole in a container file", &error)
+                })?,
+            }
+        }
+        if !refused.is_empty() {
+            warn!(
+                container = %self.id,
+                holes = refused.len(),
+                "cannot release freed space because the disk is full, will retry"
+            );
+        }
+        let mut live = self.live.lock();
+        live.row.pending_holes = refused;
+        self.mark_dirty(&mut live);
+        Ok(())
+    }
+
     /// Takes the changes that the flush will write. Readers still see them until the flush is over.
     /// Waits for the row lock, because another thread may have reserved space in the file and still
     /// be writing its record.

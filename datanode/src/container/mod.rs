@@ -138,11 +138,19 @@ impl Container {
         row: ContainerRow,
         length: u64,
     ) -> Result<Arc<Self>, DiskError> {
-        let indexed_to = row.indexed_to;
+        let (indexed_to, holes) = (row.indexed_to, row.pending_holes.clone());
         let container = Arc::new(Self::new(disk, id, row));
         if length > indexed_to {
             container.recover(indexed_to)?;
         }
+        // A truncated file may end before its holes. New records must not be written there, because
+        // another crash would cause the holes to be punched again.
+        let holes_end = holes.iter().map(|hole| hole.end).max().unwrap_or(0);
+        if holes_end > length.max(indexed_to) {
+            let mut live = container.live.lock();
+            live.tail = live.tail.max(Some(holes_end));
+        }
+        container.punch(holes)?;
         Ok(container)
     }
 

@@ -85,7 +85,8 @@ pub(crate) struct Changes {
     pub(crate) blocks: Vec<(ContainerId, u64, Option<Arc<BlockRow>>)>,
     pub(crate) containers: Vec<(ContainerId, ContainerRow)>,
     pub(crate) groups: Vec<(PipelineId, Option<GroupRow>)>,
-    /// Spans that have been freed.
+    /// Spans that have been freed. If their container is in `containers`, the pages that become
+    /// free are added to the pending holes of its row.
     pub(crate) dead: Vec<(ContainerId, Span)>,
     /// Containers whose rows are removed. They are removed before the other changes are made, so
     /// that the same commit can add new rows for such a container.
@@ -93,6 +94,9 @@ pub(crate) struct Changes {
     /// Containers that no longer need their tombstones.
     pub(crate) without_tombstones: Vec<ContainerId>,
 }
+
+/// Pages that can be punched out of container files.
+pub(crate) type Holes = BTreeMap<ContainerId, Vec<Span>>;
 
 fn fault(error: impl std::fmt::Display) -> StorageFault {
     StorageFault(format!("index: {error}"))
@@ -288,13 +292,13 @@ impl Index {
         rows
     }
 
-    /// Makes all changes durable atomically, and returns the pages of the container files that can
-    /// be punched out.
-    pub(crate) fn commit(&self, changes: Changes) -> Result<Vec<(ContainerId, Span)>, IndexError> {
+    /// Makes all changes durable atomically, and returns the pending holes of the committed
+    /// container rows.
+    pub(crate) fn commit(&self, changes: Changes) -> Result<Holes, IndexError> {
         self.with_retries(move || self.commit_once(&changes))
     }
 
-    fn commit_once(&self, changes: &Changes) -> Result<Vec<(ContainerId, Span)>, IndexError> {
+    fn commit_once(&self, changes: &Changes) -> Result<Holes, IndexError> {
         let opened = self.opened()?;
         let _writing = self.writing.lock();
         opened.state.ran_full.store(false, Ordering::Release);
@@ -308,10 +312,10 @@ impl Index {
     }
 }
 
-fn apply(db: &Database, changes: &Changes) -> Result<Vec<(ContainerId, Span)>, StorageFault> {
+fn apply(db: &Database, changes: &Changes) -> Result<Holes, StorageFault> {
     let mut txn = db.begin_write().map_err(fault)?;
     txn.set_quick_repair(true);
-    let mut punch = Vec::new();
+    let mut holes = Holes::new();
     {
         let mut blocks = txn.open_table(BLOCKS).map_err(fault)?;
         let mut containers = txn.open_table(CONTAINERS).map_err(fault)?;
@@ -333,9 +337,15 @@ fn apply(db: &Database, changes: &Changes) -> Result<Vec<(ContainerId, Span)>, S
             }
             .map_err(fault)?;
         }
+        let mut freed = Holes::new();
+        for &(container, span) in &changes.dead {
+            freed.entry(container).or_default().extend(free_span(&mut dead, container, span)?);
+        }
         for (container, row) in &changes.containers {
-            let key = number_key(container.0);
-            containers.insert(key.as_slice(), seal(&key, row).as_slice()).map_err(fault)?;
+            let (key, mut row) = (number_key(container.0), row.clone());
+            row.pending_holes.extend(freed.remove(container).unwrap_or_default());
+            containers.insert(key.as_slice(), seal(&key, &row).as_slice()).map_err(fault)?;
+            holes.insert(*container, row.pending_holes);
         }
         for (pipeline, row) in &changes.groups {
             let key = number_key(pipeline.0);
@@ -345,12 +355,9 @@ fn apply(db: &Database, changes: &Changes) -> Result<Vec<(ContainerId, Span)>, S
             }
             .map_err(fault)?;
         }
-        for &(container, span) in &changes.dead {
-            punch.extend(free_span(&mut dead, container, span)?.map(|span| (container, span)));
-        }
     }
     txn.commit().map_err(fault)?;
-    Ok(punch)
+    Ok(holes)
 }
 
 fn remove_range(

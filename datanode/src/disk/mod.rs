@@ -38,7 +38,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use datanode_core::space::Span;
 use parking_lot::{Mutex, RwLock};
 use runtime::{Entropy, missing_mount};
 use rustix::fs::statvfs;
@@ -57,7 +56,7 @@ pub use errors::StartError;
 pub use identity::IdentityError;
 pub(crate) use identity::sync_dir;
 use identity::{DiskLock, Identity};
-pub(crate) use index::{Changes, Index, IndexError};
+pub(crate) use index::{Changes, Holes, Index, IndexError};
 pub(crate) use known::KnownDisks;
 pub use known::MissingDisk;
 pub use layout::disk_capacity;
@@ -308,10 +307,7 @@ impl Disk {
     /// Makes changes durable. The caller must hold `commit` if a flush may run at the same time. If
     /// this fails for lack of space, either all changes were made or none, and the call can be
     /// retried.
-    pub(crate) fn commit_index(
-        &self,
-        changes: Changes,
-    ) -> Result<Vec<(ContainerId, Span)>, DiskError> {
+    pub(crate) fn commit_index(&self, changes: Changes) -> Result<Holes, DiskError> {
         self.index.commit(changes).map_err(|error| match error {
             IndexError::Full => self.is_full(),
             IndexError::Fault(fault) => self.fault(fault),

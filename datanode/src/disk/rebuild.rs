@@ -156,6 +156,9 @@ fn store(
         index.commit(Changes { blocks: rows.to_vec(), ..Changes::default() })?;
     }
     let dead = found.dead.into_iter().map(|span| (id, span)).collect();
-    index.commit(Changes { containers: vec![(id, found.row)], dead, ..Changes::default() })?;
+    // Commit the spans without the row, so that they are not punched out. They may hold the
+    // remains of a damaged block, which an operator can still recover.
+    index.commit(Changes { dead, ..Changes::default() })?;
+    index.commit(Changes { containers: vec![(id, found.row)], ..Changes::default() })?;
     Ok(())
 }

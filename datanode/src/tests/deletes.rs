@@ -1,17 +1,21 @@
 //! Deleted blocks stay deleted, and their space is reclaimed. A full disk still allows reads and
 //! deletes.
 
-use std::os::unix::fs::MetadataExt;
+use std::fs::File;
+use std::os::unix::fs::{FileExt, MetadataExt};
+use std::sync::Arc;
 
 use datanode_api::{
     BlockAccess, ChunkChecksums, PutBlock, PutContent, PutRejected, WriteBlock, WriteRejected,
 };
+use datanode_core::space::{PAGE, Span};
 use futures_util::{StreamExt, stream};
 use rpc::CallError;
 use scm_api::token::{Access, Target};
 use scm_api::{Order, ReplicaState};
 
 use super::rig::*;
+use crate::disk::{Changes, Index};
 
 fn held_bytes(node: &Node) -> u64 {
     std::fs::metadata(node.data_file()).expect("there").blocks() * 512
@@ -55,6 +59,70 @@ async fn the_space_of_small_and_large_deleted_blocks_is_released() {
             .is_some_and(|report| (report.blocks, report.used) == (1, 5000))
     })
     .await;
+    node.stop().await;
+}
+
+/// Returns whether the container's file holds the middle of these bytes.
+fn holds(node: &Node, bytes: &[u8]) -> bool {
+    let middle = &bytes[bytes.len() / 2..][..64];
+    let file = std::fs::read(node.data_file()).expect("there");
+    file.windows(middle.len()).any(|window| window == middle)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn holes_that_a_power_cut_has_undone_are_punched_again() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let world = World::new();
+    let node = world.start("dn1", &dir.path().join("a")).await;
+    world.pipeline(&[&node]).await;
+    let (client, bytes) = (world.client(), |local| content(local, 200_000));
+    for local in 1..=3 {
+        write(&client, &[&node], local, &bytes(local)).await.expect("written");
+    }
+    node.flush().await;
+    let without_holes = std::fs::read(node.data_file()).expect("there");
+    delete(&node, 1, [2]).await;
+    assert!(!holds(&node, &bytes(2)));
+    node.kill(&dir.path().join("b")).await;
+    let path = dir.path().join(format!("b/disk/containers/{}.data", CONTAINER.0));
+    let file = File::options().write(true).open(path).expect("opens");
+    file.write_all_at(&without_holes, 0).expect("written");
+    let node = world.start("dn1", &dir.path().join("b")).await;
+    assert!(!holds(&node, &bytes(2)), "the deleted bytes are still in the file");
+    for local in [1, 3] {
+        assert_eq!(node.read(local, 0, 200_000).await, Ok(bytes(local).to_vec()));
+    }
+    // After the next flush, a restart has nothing to repeat.
+    let store = &node.datanode.inner().store;
+    store.flush(&store.disks[0], None).expect("flushes");
+    let rows = store.disks[0].index.containers().expect("reads");
+    assert_eq!(rows[&CONTAINER].pending_holes, []);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_pending_hole_behind_the_end_of_a_truncated_file_never_hits_a_new_block() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let world = World::new();
+    let node = world.start("dn1", &dir.path().join("a")).await;
+    world.pipeline(&[&node]).await;
+    write(&world.client(), &[&node], 1, &content(1, 5000)).await.expect("written");
+    node.stop().await;
+    // The file had more blocks, which were deleted while an earlier write was still running.
+    {
+        let path = dir.path().join("a/disk/index.redb");
+        let index = Index::open(&path, 1 << 20, &Arc::default()).expect("opens");
+        let mut row = index.containers().expect("reads").remove(&CONTAINER).expect("there");
+        row.pending_holes = vec![Span { start: 16 * PAGE, end: 256 * PAGE }];
+        let changes = Changes { containers: vec![(CONTAINER, row)], ..Changes::default() };
+        index.commit(changes).expect("commits");
+    }
+    let node = world.start("dn1", &dir.path().join("a")).await;
+    let bytes = content(2, 500_000);
+    write(&world.client(), &[&node], 2, &bytes).await.expect("written");
+    node.kill(&dir.path().join("b")).await;
+    let node = world.start("dn1", &dir.path().join("b")).await;
+    assert_eq!(node.read(2, 0, 500_000).await, Ok(bytes.to_vec()));
     node.stop().await;
 }
 
