@@ -113,11 +113,6 @@ def simulations(sim, entries, previous=""):
         ),
         "### Open violations",
         *(failures or ["None in these seeds."]),
-        paragraph(
-            """One leak is known and not fixed. The drill `reclaim` found it at `dc66cafc`, and does
-            not find it in every run: after a crash, the bytes of deleted blocks can stay on a
-            datanode. See [Limits](durability.md#limits)."""
-        ),
         "### Faults, effects and checks",
         "A fault that is missing from this table was not tested.",
         table(["scenario", "event", "times", "seeds"], coverage),
