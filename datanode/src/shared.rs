@@ -1,6 +1,6 @@
 //! State shared by a datanode's operations and background services.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -61,7 +61,7 @@ const COPIES: usize = 2;
 
 #[derive(Debug)]
 pub(crate) struct Orders {
-    pub(crate) under_way: Mutex<BTreeSet<String>>,
+    pub(crate) under_way: Mutex<HashSet<String>>,
     /// Block deletions that are durable on this datanode, but have not been reported to the SCM
     /// yet.
     pub(crate) deleted: Mutex<BTreeSet<u64>>,
@@ -94,7 +94,7 @@ impl Orders {
 
 /// Source replicas supplied by the SCM for each incomplete local container.
 #[derive(Debug, Default)]
-pub(crate) struct Sources(Mutex<BTreeMap<ContainerId, Vec<Replica>>>);
+pub(crate) struct Sources(Mutex<HashMap<ContainerId, Vec<Replica>>>);
 
 impl Sources {
     /// Sets a container's sources and returns whether they changed.

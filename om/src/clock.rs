@@ -8,7 +8,6 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use om_core::clock::{ClockJump, ClockMonitor, Reading, TimeRange};
 use om_core::rows::RecordedTime;
 use om_core::{RecordTime, namespace};
@@ -192,7 +191,6 @@ impl TimeRecorder {
     }
 }
 
-#[async_trait]
 impl Reconcile for TimeRecorder {
     const NAME: &'static str = "time-recorder";
     type Report = Report;

@@ -3,7 +3,7 @@
 //! A thread reads a snapshot of the tables and stays at most two pages ahead of the caller. If the
 //! caller stops requesting pages, the thread ends and releases the snapshot.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -69,7 +69,7 @@ pub(crate) struct Exports(Mutex<Running>);
 #[derive(Default)]
 struct Running {
     started: u64,
-    exports: BTreeMap<u64, Arc<AsyncMutex<Export>>>,
+    exports: HashMap<u64, Arc<AsyncMutex<Export>>>,
 }
 
 impl Exports {

@@ -1,7 +1,7 @@
 //! Last-used timestamps for access keys. They are updated in memory on every request and persisted
 //! periodically.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use om_api::AccessKeyId;
 use parking_lot::Mutex;
@@ -22,7 +22,7 @@ struct Use {
 
 #[derive(Debug, Default)]
 pub(crate) struct KeyUses {
-    noted: Mutex<BTreeMap<AccessKeyId, Use>>,
+    noted: Mutex<HashMap<AccessKeyId, Use>>,
 }
 
 impl KeyUses {

@@ -5,7 +5,7 @@
 //! finds the objects again. The write session of an unfinished copy expires, which frees its
 //! blocks.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 
 use om_core::VersionMove;
 use om_core::rows::Sequence;
@@ -57,9 +57,9 @@ pub(crate) struct Moves {
 #[derive(Debug, Default)]
 struct State {
     waiting: VecDeque<Move>,
-    waiting_names: BTreeSet<Name>,
+    waiting_names: HashSet<Name>,
     /// In-progress moves, keyed by write session id.
-    under_way: BTreeMap<ObjectId, MoveInProgress>,
+    under_way: HashMap<ObjectId, MoveInProgress>,
 }
 
 impl Moves {

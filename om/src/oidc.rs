@@ -5,7 +5,7 @@
 //! OM never contacts them. Keys are cached, and refetched when they go stale or a token references
 //! an unknown key.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -67,10 +67,10 @@ pub(crate) struct Oidc {
     client: Option<WebClient>,
     clock: Arc<dyn Clock>,
     /// Cached keys of each issuer.
-    cached: Mutex<BTreeMap<String, CachedKeys>>,
+    cached: Mutex<HashMap<String, CachedKeys>>,
     /// Time of the last failed request to each issuer. The lock is held during a request, so that
     /// verifying many tokens at once causes only one request.
-    failed: tokio::sync::Mutex<BTreeMap<String, SteadyTime>>,
+    failed: tokio::sync::Mutex<HashMap<String, SteadyTime>>,
 }
 
 /// Identity asserted by a verified token.

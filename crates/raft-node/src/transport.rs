@@ -1,6 +1,6 @@
 //! Transport between members.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -88,9 +88,9 @@ pub struct LocalNetwork(Arc<RwLock<Links>>);
 
 #[derive(Default)]
 struct Links {
-    processes: BTreeMap<Endpoint, Process>,
+    processes: HashMap<Endpoint, Process>,
     /// Broken one-way links, as `(from, to)` pairs. Messages on these links are dropped.
-    cut: BTreeSet<(Endpoint, Endpoint)>,
+    cut: HashSet<(Endpoint, Endpoint)>,
 }
 
 struct Process {

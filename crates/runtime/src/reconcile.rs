@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use futures_util::FutureExt;
 use parking_lot::Mutex;
 use serde::Serialize;
@@ -43,7 +42,6 @@ pub struct PassStatus<R> {
     pub report: R,
 }
 
-#[async_trait]
 pub trait Reconcile: Send + 'static {
     const NAME: &'static str;
     type Report: Serialize + Send;
@@ -51,7 +49,10 @@ pub trait Reconcile: Send + 'static {
     /// Decides what to do based on the current state, and does a bounded amount of work. Wake-ups
     /// do not say what has changed: a restart would lose such hints, so every pass must work
     /// without them.
-    async fn pass(&mut self, now: Timestamp) -> Result<PassStatus<Self::Report>, PassError>;
+    fn pass(
+        &mut self,
+        now: Timestamp,
+    ) -> impl Future<Output = Result<PassStatus<Self::Report>, PassError>> + Send;
 }
 
 /// A service's status, for `GET /status`.
@@ -189,7 +190,6 @@ mod tests {
         passes: u32,
     }
 
-    #[async_trait]
     impl Reconcile for Counting {
         const NAME: &'static str = "counting";
         type Report = u32;

@@ -10,11 +10,10 @@
 //! damage mark is cleared. A block that the disk could not read is retried several times before it
 //! counts as damaged.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use async_trait::async_trait;
 use datanode_api::{ByteStream, ReadBlock};
 use datanode_core::rows::{BlockRow, BlockState};
 use futures_util::StreamExt;
@@ -51,9 +50,9 @@ pub(crate) struct Fetch {
     /// Container at which the next pass resumes.
     next: ContainerId,
     /// Resume cursor (a block number) for each container that the last pass left unfinished.
-    places: BTreeMap<ContainerId, u64>,
+    places: HashMap<ContainerId, u64>,
     /// Backoff state for containers whose recent fetches all failed.
-    backoffs: BTreeMap<ContainerId, Backoff>,
+    backoffs: HashMap<ContainerId, Backoff>,
 }
 
 #[derive(Debug, Clone)]
@@ -78,7 +77,7 @@ struct Pass {
     report: FetchReport,
     budget: usize,
     /// Unresponsive replicas, which are skipped until the next pass.
-    silent: BTreeSet<Endpoint>,
+    silent: HashSet<Endpoint>,
 }
 
 /// Replicas that may provide a container's data.
@@ -109,7 +108,6 @@ enum Outcome {
     Nowhere,
 }
 
-#[async_trait]
 impl Reconcile for Fetch {
     const NAME: &'static str = crate::FETCH_SERVICE;
     type Report = FetchReport;
@@ -117,7 +115,7 @@ impl Reconcile for Fetch {
     async fn pass(&mut self, _now: Timestamp) -> Result<PassStatus<FetchReport>, PassError> {
         let mut unreadable = None;
         let mut pass =
-            Pass { report: FetchReport::default(), budget: PER_PASS, silent: BTreeSet::new() };
+            Pass { report: FetchReport::default(), budget: PER_PASS, silent: HashSet::new() };
         let mut containers = self.datanode.store.containers();
         containers.retain(|container| container.disk.failure().is_none() && !container.is_gone());
         for container in &containers {
@@ -173,7 +171,7 @@ fn incomplete(
 
 impl Fetch {
     pub(crate) fn new(datanode: Arc<Inner>) -> Self {
-        Self { datanode, next: ContainerId(0), places: BTreeMap::new(), backoffs: BTreeMap::new() }
+        Self { datanode, next: ContainerId(0), places: HashMap::new(), backoffs: HashMap::new() }
     }
 
     /// Retries blocks that previously hit a read error.
@@ -329,7 +327,7 @@ impl Fetch {
         local: u64,
         row: &Arc<BlockRow>,
         others: &[Replica],
-        silent: &mut BTreeSet<Endpoint>,
+        silent: &mut HashSet<Endpoint>,
     ) -> Outcome {
         let block = BlockId { container: container.id, local };
         if row.state == BlockState::Damaged && self.verify(container, local, row).await.is_ok() {
@@ -360,7 +358,7 @@ impl Fetch {
         block: BlockId,
         row: &Arc<BlockRow>,
         others: &[Replica],
-        silent: &mut BTreeSet<Endpoint>,
+        silent: &mut HashSet<Endpoint>,
     ) -> Result<Outcome, DiskError> {
         let own = (row.state == BlockState::Damaged).then_some(None);
         let mut incoming = Incoming::begin(container, block.local, row.length);

@@ -9,7 +9,6 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use async_trait::async_trait;
 use datanode_core::rows::{BlockRow, BlockState, open, seal};
 use datanode_core::space::CHUNK_BYTES;
 use minicbor::{Decode, Encode};
@@ -226,7 +225,6 @@ impl Scrub {
 
 const FILE_KEY: &[u8] = b"scrub";
 
-#[async_trait]
 impl Reconcile for Scrub {
     const NAME: &'static str = "scrub";
     type Report = ScrubReport;

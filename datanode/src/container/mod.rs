@@ -16,7 +16,7 @@ mod sync;
 mod unreadable;
 mod write;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -74,13 +74,13 @@ struct Live {
     /// Spans that have been freed since the last flush.
     dead: Vec<Span>,
     /// Start offsets of unfinished blocks. `indexed_to` must not advance past any of them.
-    unfinished: BTreeMap<u64, u64>,
+    unfinished: HashMap<u64, u64>,
     next_incoming: u64,
     is_dirty: bool,
     drops_tombstones: bool,
     is_gone: bool,
     /// Blocks that hit a read error, with their failed retry counts.
-    suspects: BTreeMap<u64, u32>,
+    suspects: HashMap<u64, u32>,
     /// Blocks that are missing or damaged in this replica, and that the other replicas cannot
     /// provide either.
     lost: BTreeSet<u64>,
@@ -109,12 +109,12 @@ impl Container {
             dirty: Rows::new(),
             flushing: Rows::new(),
             dead: Vec::new(),
-            unfinished: BTreeMap::new(),
+            unfinished: HashMap::new(),
             next_incoming: 0,
             is_dirty: false,
             drops_tombstones: false,
             is_gone: false,
-            suspects: BTreeMap::new(),
+            suspects: HashMap::new(),
             lost: BTreeSet::new(),
             compared: None,
             row,

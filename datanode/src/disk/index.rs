@@ -11,7 +11,7 @@
 //! The database is also reopened after a failed read, but never after a failed sync or a write that
 //! failed with an I/O error.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -96,7 +96,7 @@ pub(crate) struct Changes {
 }
 
 /// Pages that can be punched out of container files.
-pub(crate) type Holes = BTreeMap<ContainerId, Vec<Span>>;
+pub(crate) type Holes = HashMap<ContainerId, Vec<Span>>;
 
 fn fault(error: impl std::fmt::Display) -> StorageFault {
     StorageFault(format!("index: {error}"))

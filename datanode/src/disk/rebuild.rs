@@ -1,6 +1,6 @@
 //! Rebuilds a disk's index from its container files, when the index is damaged or lost.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -77,7 +77,7 @@ pub(super) fn rebuild(root: &Path) -> Result<Rebuilt, StartError> {
         let paths = container_files(root)?;
         // Scan all files first, because a record in one file may prove that blocks in another one
         // were synced.
-        let mut furthest: BTreeMap<PipelineId, ProgressBody> = BTreeMap::new();
+        let mut furthest: HashMap<PipelineId, ProgressBody> = HashMap::new();
         for path in &paths {
             let dropped = fs::File::open(path).and_then(|file| runtime::drop_cached_pages(&file));
             dropped.map_err(io_error("syncing", path))?;

@@ -10,7 +10,7 @@
 //! the entry were skipped, the replica would count as complete without this block. If two of three
 //! disks were full, an acknowledged block would then exist only once.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
 
@@ -164,13 +164,13 @@ impl PipelineMachine {
         batch: &[(LogIndex, Option<PipelineCommand<'_>>)],
     ) -> Result<Vec<CommandAnswer>, DiskError> {
         let mut answers = vec![CommandAnswer::Done; batch.len()];
-        let mut containers: BTreeMap<ContainerId, Option<Arc<Container>>> = BTreeMap::new();
+        let mut containers: HashMap<ContainerId, Option<Arc<Container>>> = HashMap::new();
         for command in batch.iter().filter_map(|(_, command)| command.as_ref()) {
             let id = match command {
                 PipelineCommand::PutBlock(put) => put.container,
                 PipelineCommand::CloseContainer(id) => *id,
             };
-            if let std::collections::btree_map::Entry::Vacant(entry) = containers.entry(id) {
+            if let std::collections::hash_map::Entry::Vacant(entry) = containers.entry(id) {
                 entry.insert(self.own_container(id)?);
             }
         }

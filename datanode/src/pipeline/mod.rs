@@ -9,7 +9,7 @@ mod snapshot;
 mod spool;
 mod state_machine;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -124,8 +124,8 @@ pub(crate) struct Pipelines {
     host: RaftHost,
     store: Arc<Store>,
     services: Reconcilers,
-    running: RwLock<BTreeMap<PipelineId, Arc<Pipeline>>>,
-    stopped: Mutex<BTreeMap<PipelineId, Stopped>>,
+    running: RwLock<HashMap<PipelineId, Arc<Pipeline>>>,
+    stopped: Mutex<HashMap<PipelineId, Stopped>>,
     /// Serializes pipeline starts and stops.
     changing: tokio::sync::Mutex<()>,
     is_loaded: AtomicBool,
@@ -288,7 +288,7 @@ impl Pipelines {
     /// Closes open containers whose pipelines no longer exist on this datanode. This happens if an
     /// index was rebuilt, or if a crash interrupted the removal of a pipeline.
     async fn close_orphans(&self) -> Result<(), PipelineError> {
-        let mut orphans = BTreeMap::new();
+        let mut orphans = HashMap::new();
         for container in self.store.containers() {
             let row = container.row();
             if row.state == ContainerState::Open

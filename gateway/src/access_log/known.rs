@@ -1,6 +1,6 @@
 //! Cached list of buckets with access logging enabled, refreshed from the OM.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -23,8 +23,8 @@ pub(crate) struct Known {
 #[derive(Debug, Default)]
 struct List {
     state: Option<LogIndex>,
-    by_path: BTreeMap<BucketPath, Arc<LoggedBucket>>,
-    by_id: BTreeMap<BucketId, Arc<LoggedBucket>>,
+    by_path: HashMap<BucketPath, Arc<LoggedBucket>>,
+    by_id: HashMap<BucketId, Arc<LoggedBucket>>,
 }
 
 impl Known {

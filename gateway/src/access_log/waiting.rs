@@ -1,6 +1,6 @@
 //! In-memory buffer of records awaiting delivery.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use tokio::time::Instant;
 use types::BucketId;
@@ -20,7 +20,7 @@ pub(crate) struct Waiting {
     lines: BTreeMap<LogSpan, (Lines, Instant)>,
     /// Total size, including the records that are being delivered.
     bytes: usize,
-    bytes_of: BTreeMap<BucketId, usize>,
+    bytes_of: HashMap<BucketId, usize>,
 }
 
 impl Waiting {

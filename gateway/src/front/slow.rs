@@ -7,7 +7,7 @@
 //! keeps us waiting is never disconnected.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -57,7 +57,7 @@ impl Clients {
 
     fn end_slowest(&self, min_rate: u64, now: Instant) -> usize {
         let state = self.0.lock();
-        let mut of_source: BTreeMap<Source, usize> = BTreeMap::new();
+        let mut of_source: HashMap<Source, usize> = HashMap::new();
         for (source, _) in state.clients.values() {
             *of_source.entry(*source).or_default() += 1;
         }

@@ -6,7 +6,7 @@
 //! that floods the server with idle connections therefore evicts only its own, and a request in
 //! progress is never interrupted.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ pub(crate) struct ConnectionTable {
 #[derive(Debug, Default)]
 struct State {
     open: usize,
-    sources: BTreeMap<Source, Connections>,
+    sources: HashMap<Source, Connections>,
     /// Source addresses that have idle connections, ordered by rank. The highest-ranked source is
     /// evicted from first.
     idle: BTreeSet<(Rank, Source)>,
@@ -50,7 +50,7 @@ pub(crate) struct Rank {
 }
 
 /// Origin of a connection.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Source {
     Client(IpAddr),
     /// A trusted proxy, which has no connection limit.

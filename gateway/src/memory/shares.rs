@@ -4,14 +4,15 @@
 //! half of the pool. The limits shrink with each additional user, which always leaves some memory
 //! for a newcomer. The set of users need not be known in advance.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
+use std::hash::Hash;
 use std::net::IpAddr;
 
 use gateway_core::proxies::client_network;
 use om_api::UserId;
 
 /// A memory consumer: the gateway itself, or an account at an IP address.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum MemoryUser {
     /// The gateway's background work, which is exempt from per-user limits.
     System,
@@ -77,9 +78,9 @@ const OF_ADDRESS: usize = 4;
 pub(super) struct Shares {
     total: usize,
     used: usize,
-    users: BTreeMap<MemoryUser, usize>,
-    accounts: BTreeMap<UserId, usize>,
-    addresses: BTreeMap<IpAddr, usize>,
+    users: HashMap<MemoryUser, usize>,
+    accounts: HashMap<UserId, usize>,
+    addresses: HashMap<IpAddr, usize>,
 }
 
 impl Shares {
@@ -87,9 +88,9 @@ impl Shares {
         Self {
             total,
             used: 0,
-            users: BTreeMap::new(),
-            accounts: BTreeMap::new(),
-            addresses: BTreeMap::new(),
+            users: HashMap::new(),
+            accounts: HashMap::new(),
+            addresses: HashMap::new(),
         }
     }
 
@@ -152,7 +153,7 @@ impl Shares {
     }
 
     pub(super) fn give_back(&mut self, user: &MemoryUser, bytes: usize) {
-        fn lower<K: Ord>(of: &mut BTreeMap<K, usize>, who: &K, bytes: usize) {
+        fn lower<K: Eq + Hash>(of: &mut HashMap<K, usize>, who: &K, bytes: usize) {
             if let Some(held) = of.get_mut(who) {
                 // `take` added these bytes to the same user, and each reserved byte is released
                 // only once.

@@ -6,7 +6,7 @@
 //! rejects the request, and the gateway starts over. The ETag and the checksum therefore always
 //! match the object's bytes.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use gateway_core::encryption::CustomerKey;
 use gateway_core::payload::{
@@ -206,9 +206,9 @@ impl CompleteMultipartUpload {
         &self,
         cx: &OpContext,
         named: &[CompletedPart],
-    ) -> Result<(UploadInfo, BTreeMap<PartNumber, PartSummary>), S3Error> {
+    ) -> Result<(UploadInfo, HashMap<PartNumber, PartSummary>), S3Error> {
         let last = named.last().map(|part| part.number);
-        let mut stored = BTreeMap::new();
+        let mut stored = HashMap::new();
         let mut after = None;
         loop {
             let page =
@@ -237,7 +237,7 @@ fn invalid_part(number: u16) -> S3Error {
 /// the resulting object.
 fn compose(
     named: &[CompletedPart],
-    stored: &BTreeMap<PartNumber, PartSummary>,
+    stored: &HashMap<PartNumber, PartSummary>,
     algorithm: Option<(ChecksumAlgorithm, ChecksumType)>,
 ) -> Result<Composition, S3Error> {
     let mut found = Vec::with_capacity(named.len());
@@ -360,7 +360,7 @@ impl Expected {
     fn check(
         &self,
         named: &[CompletedPart],
-        stored: &BTreeMap<PartNumber, PartSummary>,
+        stored: &HashMap<PartNumber, PartSummary>,
         composition: &Composition,
     ) -> Result<(), S3Error> {
         let size: u64 =
@@ -405,7 +405,7 @@ mod tests {
         hasher.finish()
     }
 
-    fn stored(parts: &[(u64, &[u8])]) -> BTreeMap<PartNumber, PartSummary> {
+    fn stored(parts: &[(u64, &[u8])]) -> HashMap<PartNumber, PartSummary> {
         let summary = |(n, bytes): &(u64, &[u8])| PartSummary {
             number: number(*n),
             size: bytes.len() as u64,

@@ -9,7 +9,7 @@
 //! only uncommitted bytes. An encrypted file is one continuous stream that cannot be resumed, so a
 //! block failure aborts the whole write.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::future::ready;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -68,7 +68,7 @@ const ORDER_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Files open for writing on this gateway, keyed by their client-visible session ID.
 pub(super) struct OpenFiles {
-    open: Mutex<BTreeMap<u64, Arc<OpenFile>>>,
+    open: Mutex<HashMap<u64, Arc<OpenFile>>>,
     /// Recently committed files, each with the access key that wrote it.
     committed: Cache<u64, AccessKeyId>,
 }

@@ -9,16 +9,16 @@ mod usage;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ::tables::{ReadTables, StorageFault, Table, Visit};
+use ::tables::{ReadTables, StorageFault, Table, Visit, encode};
 use bucket_config::ConfigKind;
 use minicbor::Decode;
-use types::{BlockId, BucketId, LogIndex, VolumeName};
+use types::{BlockId, LogIndex, VolumeName};
 
 use crate::rows::{
     AccessKeyId, AccessKeyRow, BucketConfigRow, BucketRow, CompletedRow, CredentialRow, KeyRow,
-    PartRow, Piece, ReclaimRow, Sequence, SessionRow, UserId, UserRow, VersionRow,
-    access_key_of_user, be64, block_key, completed_time_key, decode_version_key, delegation_key,
-    email_key, expiry_key, iam_access_key, name_key, named, user_bucket_key,
+    PartRow, Piece, ReclaimRow, SessionRow, UserRow, VersionRow, access_key_of_user, be64,
+    block_key, completed_time_key, decode_version_key, delegation_key, email_key, expiry_key,
+    iam_access_key, name_key, named, user_bucket_key,
 };
 use crate::tables;
 
@@ -65,6 +65,31 @@ fn each_row<R: for<'b> Decode<'b, ()>>(
     mut visit: impl FnMut(&[u8], R) -> Result<(), StorageFault>,
 ) -> Result<(), StorageFault> {
     each(tables, table, |key, value| visit(key, ::tables::decode(value, table.name)?))
+}
+
+/// Keys and encoded values that an index table should have.
+type Index = BTreeMap<Vec<u8>, Vec<u8>>;
+
+fn has_rows(tables: &dyn ReadTables, table: Table, expected: &Index) -> Result<bool, StorageFault> {
+    let mut there = Index::new();
+    each(tables, table, |key, value| {
+        there.insert(key.to_vec(), value.to_vec());
+        Ok(())
+    })?;
+    Ok(there == *expected)
+}
+
+fn has_keys(
+    tables: &dyn ReadTables,
+    table: Table,
+    expected: &BTreeSet<Vec<u8>>,
+) -> Result<bool, StorageFault> {
+    let mut there = BTreeSet::new();
+    each(tables, table, |key, _| {
+        there.insert(key.to_vec());
+        Ok(())
+    })?;
+    Ok(there == *expected)
 }
 
 /// Checks that every volume referenced by an account or bucket exists. `s3v` needs no row.
@@ -197,7 +222,7 @@ fn stacks_of_versions_are_in_order(
         current.insert(key.to_vec(), (row.head.sequence, row.head.version));
         Ok(())
     })?;
-    let (mut nulls, mut seen) = (BTreeMap::new(), BTreeSet::new());
+    let (mut nulls, mut seen) = (Index::new(), BTreeSet::new());
     each_row(tables, tables::VERSIONS, |at, row: VersionRow| {
         let (name, sequence) = decode_version_key(at)?;
         let key = [&at[..8], name.as_bytes()].concat();
@@ -222,17 +247,12 @@ fn stacks_of_versions_are_in_order(
         }) {
             found.push(format!("version {version} of {name} is not older than the current one"));
         }
-        if version.is_null() && nulls.insert(key, sequence).is_some() {
+        if version.is_null() && nulls.insert(key, encode(&sequence)).is_some() {
             found.push(format!("{name} has two null versions"));
         }
         Ok(())
     })?;
-    let mut there = BTreeMap::new();
-    each_row(tables, tables::NULL_VERSIONS, |key, sequence: Sequence| {
-        there.insert(key.to_vec(), sequence);
-        Ok(())
-    })?;
-    if there != nulls {
+    if !has_rows(tables, tables::NULL_VERSIONS, &nulls)? {
         found.push("null versions and their index do not match".to_owned());
     }
     Ok(())
@@ -242,22 +262,17 @@ fn buckets_and_their_indexes_agree(
     tables: &dyn ReadTables,
     found: &mut Vec<String>,
 ) -> Result<(), StorageFault> {
-    let (mut names, mut owned) = (BTreeMap::new(), BTreeMap::new());
+    let (mut names, mut owned) = (Index::new(), Index::new());
     each_row(tables, tables::BUCKETS, |key, row: BucketRow| {
         if be64(tables::BUCKETS, key, 0)? != row.id.0 {
             found.push(format!("{} is stored under the wrong id", row.id));
         }
-        names.insert(name_key(&row.volume, &row.name), row.id);
-        owned.insert(user_bucket_key(&row.owner, &row.volume, &row.name), row.id);
+        names.insert(name_key(&row.volume, &row.name), encode(&row.id));
+        owned.insert(user_bucket_key(&row.owner, &row.volume, &row.name), encode(&row.id));
         Ok(())
     })?;
     for (table, expected) in [(tables::BUCKET_NAMES, names), (tables::USER_BUCKETS, owned)] {
-        let mut there = BTreeMap::new();
-        each_row(tables, table, |key, id: BucketId| {
-            there.insert(key.to_vec(), id);
-            Ok(())
-        })?;
-        if there != expected {
+        if !has_rows(tables, table, &expected)? {
             found.push(format!("the table {} does not match the existing buckets", table.name));
         }
     }
@@ -306,17 +321,17 @@ fn buckets_know_whether_they_have_a_lifecycle(
 ) -> Result<(), StorageFault> {
     let (mut known, mut documents, mut index) = (BTreeMap::new(), BTreeSet::new(), BTreeMap::new());
     each_row(tables, tables::BUCKETS, |_, row: BucketRow| {
-        known.extend(row.lifecycle.map(|rules| (row.id, rules)));
+        known.extend(row.lifecycle.map(|rules| (row.id.0, rules)));
         Ok(())
     })?;
     each_row(tables, tables::BUCKET_CONFIGS, |key, row: BucketConfigRow| {
         if row.document.kind() == ConfigKind::Lifecycle {
-            documents.insert(BucketId(be64(tables::BUCKET_CONFIGS, key, 0)?));
+            documents.insert(be64(tables::BUCKET_CONFIGS, key, 0)?);
         }
         Ok(())
     })?;
     each_row(tables, tables::LIFECYCLE_BUCKETS, |key, rules: LogIndex| {
-        index.insert(BucketId(be64(tables::LIFECYCLE_BUCKETS, key, 0)?), rules);
+        index.insert(be64(tables::LIFECYCLE_BUCKETS, key, 0)?, rules);
         Ok(())
     })?;
     if known != index || !known.keys().eq(&documents) {
@@ -331,12 +346,12 @@ fn buckets_know_whether_they_have_notifications(
 ) -> Result<(), StorageFault> {
     let (mut known, mut documents) = (BTreeSet::new(), BTreeSet::new());
     each_row(tables, tables::BUCKETS, |_, row: BucketRow| {
-        known.extend(row.notifications.map(|_| row.id));
+        known.extend(row.notifications.map(|_| row.id.0));
         Ok(())
     })?;
     each_row(tables, tables::BUCKET_CONFIGS, |key, row: BucketConfigRow| {
         if row.document.kind() == ConfigKind::Notification {
-            documents.insert(BucketId(be64(tables::BUCKET_CONFIGS, key, 0)?));
+            documents.insert(be64(tables::BUCKET_CONFIGS, key, 0)?);
         }
         Ok(())
     })?;
@@ -379,12 +394,7 @@ fn completions_and_their_times_agree(
         }
         Ok(())
     })?;
-    let mut there = BTreeSet::new();
-    each(tables, tables::COMPLETED_BY_TIME, |key, _| {
-        there.insert(key.to_vec());
-        Ok(())
-    })?;
-    if there != expected {
+    if !has_keys(tables, tables::COMPLETED_BY_TIME, &expected)? {
         found.push("completed uploads and their time index do not match".to_owned());
     }
     Ok(())
@@ -394,32 +404,27 @@ fn identities_and_their_indexes_agree(
     tables: &dyn ReadTables,
     found: &mut Vec<String>,
 ) -> Result<(), StorageFault> {
-    let (mut users, mut emails) = (BTreeSet::new(), BTreeMap::new());
+    let (mut users, mut emails) = (BTreeSet::new(), Index::new());
     each_row(tables, tables::USERS, |_, row: UserRow| {
         if let Some(email) = &row.email {
-            emails.insert(email_key(email), row.id.clone());
+            emails.insert(email_key(email), encode(&row.id));
         }
         users.insert(row.id);
         Ok(())
     })?;
-    let mut there = BTreeMap::new();
-    each_row(tables, tables::EMAILS, |key, id: UserId| {
-        there.insert(key.to_vec(), id);
-        Ok(())
-    })?;
-    if there != emails {
+    if !has_rows(tables, tables::EMAILS, &emails)? {
         found.push("e-mail addresses and users do not match".to_owned());
     }
-    let mut expected = BTreeSet::new();
+    let (mut of_accounts, mut of_iam_users) = (BTreeSet::new(), BTreeSet::new());
     each_row(tables, tables::ACCESS_KEYS, |key, row: AccessKeyRow| {
         if !users.contains(&row.user) {
             found.push(format!("an access key belongs to {:?}, who does not exist", row.user));
         }
         let name = AccessKeyId(String::from_utf8_lossy(key).into_owned());
-        expected.insert(match &row.holder {
-            None => (false, access_key_of_user(&row.user, &name)),
-            Some(holder) => (true, iam_access_key(&row.user, holder, &name)),
-        });
+        match &row.holder {
+            None => of_accounts.insert(access_key_of_user(&row.user, &name)),
+            Some(holder) => of_iam_users.insert(iam_access_key(&row.user, holder, &name)),
+        };
         if let Some(holder) = &row.holder
             && tables.get(tables::IAM_USERS, &named(&row.user, holder))?.is_none()
         {
@@ -427,16 +432,9 @@ fn identities_and_their_indexes_agree(
         }
         Ok(())
     })?;
-    let mut there = BTreeSet::new();
-    each(tables, tables::IAM_ACCESS_KEYS, |key, _| {
-        there.insert((true, key.to_vec()));
-        Ok(())
-    })?;
-    each(tables, tables::USER_ACCESS_KEYS, |key, _| {
-        there.insert((false, key.to_vec()));
-        Ok(())
-    })?;
-    if there != expected {
+    if !has_keys(tables, tables::USER_ACCESS_KEYS, &of_accounts)?
+        || !has_keys(tables, tables::IAM_ACCESS_KEYS, &of_iam_users)?
+    {
         found.push("access keys and their users do not match".to_owned());
     }
     Ok(())
@@ -446,7 +444,7 @@ fn credentials_and_their_indexes_agree(
     tables: &dyn ReadTables,
     found: &mut Vec<String>,
 ) -> Result<(), StorageFault> {
-    let (mut ends, mut tokens) = (BTreeSet::new(), BTreeMap::new());
+    let (mut ends, mut tokens) = (BTreeSet::new(), Index::new());
     each_row(tables, tables::SESSIONS, |key, row: CredentialRow| {
         let name = AccessKeyId(String::from_utf8_lossy(key).into_owned());
         ends.insert(expiry_key(row.expires, &name));
@@ -454,24 +452,14 @@ fn credentials_and_their_indexes_agree(
             if row.expires > delegation.ends {
                 found.push(format!("the delegation token {name:?} expires after its maximum date"));
             }
-            tokens.insert(delegation_key(&row.account, delegation.sequence), name);
+            tokens.insert(delegation_key(&row.account, delegation.sequence), encode(&name));
         }
         Ok(())
     })?;
-    let mut there = BTreeSet::new();
-    each(tables, tables::SESSIONS_BY_EXPIRY, |key, _| {
-        there.insert(key.to_vec());
-        Ok(())
-    })?;
-    if there != ends {
+    if !has_keys(tables, tables::SESSIONS_BY_EXPIRY, &ends)? {
         found.push("temporary credentials and their expiry index do not match".to_owned());
     }
-    let mut there = BTreeMap::new();
-    each_row(tables, tables::DELEGATION_TOKENS, |key, name: AccessKeyId| {
-        there.insert(key.to_vec(), name);
-        Ok(())
-    })?;
-    if there != tokens {
+    if !has_rows(tables, tables::DELEGATION_TOKENS, &tokens)? {
         found.push("delegation tokens and their index do not match".to_owned());
     }
     Ok(())

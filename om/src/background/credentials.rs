@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use om_core::{EndCredentials, RecordKeyUses, pending};
 use runtime::{PassError, PassStatus, Reconcile, Requeue};
 use serde::Serialize;
@@ -31,7 +30,6 @@ impl CredentialCleanup {
     }
 }
 
-#[async_trait]
 impl Reconcile for CredentialCleanup {
     const NAME: &'static str = "credential-cleanup";
     type Report = Report;

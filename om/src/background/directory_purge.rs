@@ -1,6 +1,5 @@
 //! Frees the contents of deleted directories in file system buckets.
 
-use async_trait::async_trait;
 use om_core::{PurgeDirectories, pending};
 use runtime::{PassError, PassStatus, Reconcile, Requeue};
 use serde::Serialize;
@@ -30,7 +29,6 @@ impl DirectoryPurge {
     }
 }
 
-#[async_trait]
 impl Reconcile for DirectoryPurge {
     const NAME: &'static str = NAME;
     type Report = Report;

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use async_trait::async_trait;
 use om_core::{RemoveReclaimed, pending};
 use runtime::{PassError, PassStatus, Reconcile, Requeue};
 use scm_api::DeleteBlocks;
@@ -66,7 +65,6 @@ impl KeyDeletion {
     }
 }
 
-#[async_trait]
 impl Reconcile for KeyDeletion {
     const NAME: &'static str = "key-deletion";
     type Report = Report;

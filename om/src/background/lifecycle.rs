@@ -1,11 +1,10 @@
 //! Applies lifecycle rules: deletes objects, versions and delete markers, aborts uploads, and moves
 //! objects to other storage classes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use async_trait::async_trait;
 use bucket_config::LifecycleConfiguration;
 use bucket_config::lifecycle::{Day, TransitionMinimum};
 use om_core::lifecycle::{self, Bounds, BucketScan, CompletedScan, Cursor, DueMove, Step};
@@ -34,8 +33,8 @@ pub(crate) struct Lifecycle {
     day: Day,
     /// Completed scans of the previous round and of this round. At the end of a round, `this_round`
     /// replaces `last_round`. This drops the entries of deleted buckets.
-    last_round: BTreeMap<BucketId, CompletedScan>,
-    this_round: BTreeMap<BucketId, CompletedScan>,
+    last_round: HashMap<BucketId, CompletedScan>,
+    this_round: HashMap<BucketId, CompletedScan>,
     /// Last bucket scanned in the current round.
     last_bucket: Option<BucketId>,
     at: Option<ScanPosition>,
@@ -90,8 +89,8 @@ impl Lifecycle {
                 false => TransitionMinimum::AllClasses128K,
             },
             day,
-            last_round: BTreeMap::new(),
-            this_round: BTreeMap::new(),
+            last_round: HashMap::new(),
+            this_round: HashMap::new(),
             last_bucket: None,
             at: None,
             left_some: false,
@@ -233,7 +232,6 @@ impl Report {
     }
 }
 
-#[async_trait]
 impl Reconcile for Lifecycle {
     const NAME: &'static str = "lifecycle";
     type Report = Report;

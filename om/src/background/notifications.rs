@@ -13,7 +13,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
@@ -166,7 +165,6 @@ impl EventDelivery {
     }
 }
 
-#[async_trait]
 impl Reconcile for EventDelivery {
     const NAME: &'static str = "event-delivery";
     type Report = Report;
@@ -263,7 +261,6 @@ impl EventLimits {
     }
 }
 
-#[async_trait]
 impl Reconcile for EventLimits {
     const NAME: &'static str = "event-limits";
     type Report = Report;

@@ -1,6 +1,5 @@
 //! Closes abandoned writes and frees their blocks.
 
-use async_trait::async_trait;
 use om_core::{ExpireSessions, pending};
 use runtime::{PassError, PassStatus, Reconcile, Requeue};
 use serde::Serialize;
@@ -31,7 +30,6 @@ impl OpenKeyCleanup {
     }
 }
 
-#[async_trait]
 impl Reconcile for OpenKeyCleanup {
     const NAME: &'static str = "open-key-cleanup";
     type Report = Report;

@@ -1,6 +1,5 @@
 //! Frees the blocks of uploads in deleted buckets, and removes old records of completed uploads.
 
-use async_trait::async_trait;
 use om_core::{ForgetCompleted, PurgeBucket, pending};
 use runtime::{PassError, PassStatus, Reconcile, Requeue};
 use serde::Serialize;
@@ -31,7 +30,6 @@ impl UploadCleanup {
     }
 }
 
-#[async_trait]
 impl Reconcile for UploadCleanup {
     const NAME: &'static str = NAME;
     type Report = Report;

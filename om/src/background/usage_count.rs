@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use om_core::{CountUsage, quota};
 use runtime::{PassError, PassStatus, Reconcile, Requeue};
 use serde::Serialize;
@@ -33,7 +32,6 @@ impl UsageCount {
     }
 }
 
-#[async_trait]
 impl Reconcile for UsageCount {
     const NAME: &'static str = "usage-count";
     type Report = Report;

@@ -1,6 +1,6 @@
 //! Pool of blocks leased from the SCM in batches, ahead of demand.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{HashMap, VecDeque};
 use std::fmt;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -40,7 +40,7 @@ struct Inner {
     locations: Locations,
     lease_batch: u32,
     lease_batch_max: u32,
-    stocks: Mutex<BTreeMap<Replication, Stock>>,
+    stocks: Mutex<HashMap<Replication, Stock>>,
     /// Serializes refills, because one batch is enough for all writers that find the pool empty.
     refilling: tokio::sync::Mutex<()>,
     /// Time at which the SCM last refused a lease because the storage is full; `None` after a

@@ -1,7 +1,7 @@
 //! Delivery ordering: events for the same key are delivered sequentially, and events for different
 //! keys in parallel.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{HashMap, VecDeque};
 
 use om_core::rows::{EventRow, Sequence};
 use types::{BucketPath, ObjectKey, SteadyTime};
@@ -16,7 +16,7 @@ pub(crate) fn subject(event: &EventRow) -> Subject {
 /// Per-key backoff state for failed deliveries. It is not persisted, so a new leader starts with no
 /// backoffs.
 #[derive(Debug, Default)]
-pub(crate) struct Backoffs(BTreeMap<Subject, Backoff>);
+pub(crate) struct Backoffs(HashMap<Subject, Backoff>);
 
 #[derive(Debug)]
 struct Backoff {
@@ -77,7 +77,7 @@ fn pause(failures: u32) -> types::Millis {
 pub(crate) struct DeliveryQueue {
     /// Indices of each subject's remaining events. The front event is either in flight or next in
     /// line.
-    left: BTreeMap<Subject, VecDeque<usize>>,
+    left: HashMap<Subject, VecDeque<usize>>,
     ready: VecDeque<Subject>,
 }
 
@@ -87,7 +87,7 @@ impl DeliveryQueue {
         backoffs: &Backoffs,
         now: SteadyTime,
     ) -> Self {
-        let (mut left, mut ready) = (BTreeMap::<Subject, VecDeque<usize>>::new(), VecDeque::new());
+        let (mut left, mut ready) = (HashMap::<Subject, VecDeque<usize>>::new(), VecDeque::new());
         for (at, (_, event)) in events.iter().enumerate() {
             let subject = subject(event);
             if backoffs.is_waiting(&subject, now) {

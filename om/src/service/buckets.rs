@@ -1,6 +1,6 @@
 //! Creates, deletes, describes and lists buckets.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use bucket_config::OwnershipControls;
 use bucket_config::access::ObjectOwnership;
@@ -20,12 +20,12 @@ use crate::convert::IntoApi;
 /// Cache of display names for one reply. Each user is looked up only once.
 pub(super) struct Names<'t> {
     tables: &'t dyn ReadTables,
-    known: BTreeMap<UserId, String>,
+    known: HashMap<UserId, String>,
 }
 
 impl<'t> Names<'t> {
     pub(super) fn new(tables: &'t dyn ReadTables) -> Self {
-        Self { tables, known: BTreeMap::new() }
+        Self { tables, known: HashMap::new() }
     }
 
     /// Resolves a user's display name, falling back to the id if the user was deleted.

@@ -9,6 +9,7 @@
 mod account;
 mod bucket;
 mod clock;
+mod codecs;
 mod condition;
 mod encryption;
 mod identity;
@@ -24,6 +25,7 @@ pub use account::{
 };
 pub use bucket::{BucketLayout, ConfigChange, InvalidLogTarget, Versioning};
 pub use clock::ClockJump;
+pub use codecs::CODECS;
 pub use condition::{ConditionFailed, ReadConditions, WriteCondition};
 pub use encryption::{KeyCheck, KmsEncryption, KmsKeyId};
 pub use identity::{AccessKeyId, AuthType, Denied, UserId};

@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use runtime::{PassError, PassStatus, Reconcile, Requeue};
 use scm_core::cluster_view::Nodes;
 use scm_core::commands::{
@@ -34,7 +33,6 @@ struct Plan {
     release: ReleaseDeletions,
 }
 
-#[async_trait]
 impl Reconcile for BlockDeletion {
     const NAME: &'static str = wakeups::BLOCK_DELETION;
     type Report = DeletionReport;

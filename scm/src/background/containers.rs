@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use runtime::{PassError, PassStatus, Reconcile, Requeue};
 use scm_core::commands::{CloseContainers, DropContainers, FinishContainers, NoteContainers};
 use scm_core::plan::containers::{ContainerPlan, plan_containers};
@@ -26,7 +25,6 @@ pub(super) struct ContainersReport {
     dropped: usize,
 }
 
-#[async_trait]
 impl Reconcile for Containers {
     const NAME: &'static str = wakeups::CONTAINERS;
     type Report = ContainersReport;

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use runtime::{PassError, PassStatus, Reconcile, Requeue};
 use scm_core::commands::{ClosePipeline, CreatePipeline, OpenPipeline, RemovePipeline};
 use scm_core::plan::pipelines::{PipelineAction, plan_pipelines};
@@ -23,7 +22,6 @@ pub(super) struct PipelinesReport {
     actions: usize,
 }
 
-#[async_trait]
 impl Reconcile for Pipelines {
     const NAME: &'static str = wakeups::PIPELINES;
     type Report = PipelinesReport;

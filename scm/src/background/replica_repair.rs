@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use runtime::{PassError, PassStatus, Reconcile, Requeue};
 use scm_core::cluster_view::{Health, Nodes};
 use scm_core::commands::{AdoptContainers, LostContainer, SetDecommission};
@@ -41,7 +40,6 @@ pub(super) struct RepairReport {
     underway: usize,
 }
 
-#[async_trait]
 impl Reconcile for ReplicaRepair {
     const NAME: &'static str = wakeups::REPLICA_REPAIR;
     type Report = RepairReport;

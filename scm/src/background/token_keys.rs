@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use runtime::{PassError, PassStatus, Reconcile, Requeue};
 use scm_core::commands::{AddTokenKey, KeyAdded};
 use scm_core::plan::token_keys::Rotation;
@@ -22,7 +21,6 @@ pub(super) struct KeyReport {
     newest: Option<u32>,
 }
 
-#[async_trait]
 impl Reconcile for TokenKeyRotation {
     const NAME: &'static str = "token-keys";
     type Report = KeyReport;

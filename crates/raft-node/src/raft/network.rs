@@ -3,7 +3,7 @@
 //! Every failed call is reported to openraft as "unreachable", regardless of the cause. openraft
 //! then backs off instead of retrying immediately.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, HashMap};
 use std::fmt;
 use std::future::Future;
 use std::sync::Arc;
@@ -56,7 +56,7 @@ pub(crate) struct Network {
 #[derive(Default)]
 struct Answered {
     vote: Option<StoredVote>,
-    members: BTreeMap<u64, MemberAnswers>,
+    members: HashMap<u64, MemberAnswers>,
 }
 
 #[derive(Clone, Copy)]
@@ -77,7 +77,7 @@ impl Answered {
             // Ignore a late response from an earlier term.
             Some(known) if known.term > vote.term => return,
             Some(known) if known == vote => {}
-            _ => *self = Self { vote: Some(vote), members: BTreeMap::new() },
+            _ => *self = Self { vote: Some(vote), members: HashMap::new() },
         }
         let known = self.members.entry(member).or_insert(answer);
         known.sent = known.sent.max(answer.sent);

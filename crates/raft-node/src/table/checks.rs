@@ -7,7 +7,7 @@
 //! Violations are reported, but this member keeps running. Stopping it would not help, because the
 //! other members have the same rows.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use parking_lot::Mutex;
 use tables::{ReadTables, StorageFault, Table, Visit};
@@ -32,7 +32,7 @@ struct State {
     /// Tables that this pass has not finished checking. Each step takes the table at the front.
     unfinished: VecDeque<Table>,
     /// Resume key for each table. A table without an entry starts from the beginning.
-    positions: BTreeMap<Table, Vec<u8>>,
+    positions: HashMap<Table, Vec<u8>>,
     /// Descriptions of the rows that violated an invariant when they were last read.
     broken: BTreeMap<(Table, Vec<u8>), String>,
     /// Tables that could not be read completely in their last pass.

@@ -1,6 +1,6 @@
 //! Idle connections, by endpoint.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -24,7 +24,7 @@ const IDLE_FOR: Duration = Duration::from_secs(45);
 
 pub(super) struct Pool {
     dial: Arc<dyn Dial>,
-    idle: Mutex<BTreeMap<Endpoint, Vec<Idle>>>,
+    idle: Mutex<HashMap<Endpoint, Vec<Idle>>>,
 }
 
 struct Idle {
@@ -95,7 +95,7 @@ impl Pool {
         Some(kept.remove(ready).sender)
     }
 
-    fn idle(&self) -> MutexGuard<'_, BTreeMap<Endpoint, Vec<Idle>>> {
+    fn idle(&self) -> MutexGuard<'_, HashMap<Endpoint, Vec<Idle>>> {
         self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -13,7 +13,7 @@ use crate::tables::KEYS;
 
 /// Position of a version in its key's history: the log index, plus an ordinal that distinguishes
 /// versions written by the same entry.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[cbor(transparent)]
 pub struct Sequence(pub u64);
 
