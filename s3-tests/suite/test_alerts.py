@@ -101,7 +101,7 @@ def test_the_dashboard_has_valid_queries_for_metrics_that_exist(tmp_path):
     subprocess.run(["promtool", "check", "rules", tmp_path / "rules"], check=True)
     # A process shows most counters only after their first event, so search the program for them.
     program = binary().read_bytes()
-    names = set(re.findall(r"([a-z_]+?)(?:_total)?\{", " ".join(queries)))
+    names = set(re.findall(r"([a-z_]+?)(?:_total|_bucket)?\{", " ".join(queries)))
     assert names and [name for name in names if name.encode() not in program] == []
 
 

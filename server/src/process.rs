@@ -7,11 +7,10 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
-use metrics_exporter_prometheus::PrometheusHandle;
 use raft_node::RaftHost;
 use runtime::{Clock, Entropy, Shutdown, SystemClock, SystemEntropy};
 use server_config::{Config, LogFormat};
-use server_process::telemetry;
+use server_process::{Metrics, telemetry};
 use tokio::signal::unix::SignalKind;
 use tokio::sync::watch;
 use tracing::{error, info, warn};
@@ -21,7 +20,7 @@ use tracing::{error, info, warn};
 pub(crate) struct Parts {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) entropy: Arc<dyn Entropy>,
-    pub(crate) metrics: PrometheusHandle,
+    pub(crate) metrics: Metrics,
     pub(crate) shutdown: Shutdown,
     pub(crate) faults: Faults,
 }
@@ -85,7 +84,6 @@ where
             info!("stopping");
             stopper.start();
         });
-        tokio::spawn(telemetry::fold_samples(parts.metrics.clone()));
         // Run the work in its own task, so that after a fault the process can exit without waiting
         // for it.
         let outcome = tokio::select! {

@@ -1,20 +1,19 @@
 //! Logging and metrics setup.
 
-use std::time::Duration;
-
-use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 use tracing::{Event, Subscriber, error_span, span};
 use tracing_subscriber::Layer;
 use tracing_subscriber::filter::{ParseError, Targets};
 use tracing_subscriber::layer::{Context, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
 
+use crate::Metrics;
+
 #[derive(Debug, thiserror::Error)]
 pub enum TelemetryError {
     #[error("log.level: {0}")]
     Level(#[from] ParseError),
-    #[error("metrics: {0}")]
-    Metrics(#[from] metrics_exporter_prometheus::BuildError),
+    #[error("the process already has a metrics recorder")]
+    Metrics,
 }
 
 /// Format of a log line.
@@ -29,7 +28,7 @@ const DEFAULT_LEVEL: &str = "info,openraft=warn";
 
 /// Initializes logging and metrics. Logs go to standard error, because standard output is for
 /// results and the audit log. If `level` is `None`, the default filter applies.
-pub fn start(level: Option<&str>, format: LogFormat) -> Result<PrometheusHandle, TelemetryError> {
+pub fn start(level: Option<&str>, format: LogFormat) -> Result<Metrics, TelemetryError> {
     let filter: Targets = level.unwrap_or(DEFAULT_LEVEL).parse()?;
     let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr);
     let lines = match format {
@@ -39,9 +38,10 @@ pub fn start(level: Option<&str>, format: LogFormat) -> Result<PrometheusHandle,
         }
     };
     tracing_subscriber::registry().with(WithRequestId(lines)).with(filter).init();
-    let handle = PrometheusBuilder::new().with_recommended_naming(true).install_recorder()?;
+    let metrics = Metrics::default();
+    metrics::set_global_recorder(metrics.clone()).map_err(|_| TelemetryError::Metrics)?;
     count_panics();
-    Ok(handle)
+    Ok(metrics)
 }
 
 /// Adds the id of the [current request](runtime::current_request) to each log line, as a span.
@@ -72,17 +72,4 @@ fn count_panics() {
         panics.increment(1);
         print(panic);
     }));
-}
-
-/// Interval between aggregations of histogram samples. Without aggregation, a histogram would keep
-/// every sample until the next scrape, which may never come.
-const UPKEEP: Duration = Duration::from_secs(5);
-
-/// Aggregates histogram samples periodically, so that memory use scales with the number of metrics
-/// rather than the number of samples.
-pub async fn fold_samples(metrics: PrometheusHandle) {
-    loop {
-        tokio::time::sleep(UPKEEP).await;
-        metrics.run_upkeep();
-    }
 }

@@ -10,7 +10,6 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{any, get};
 use axum::{Json, Router};
 use gateway::{AuditSink, Authenticator, Client, IamEndpoint, Limits, Peer};
-use metrics_exporter_prometheus::PrometheusHandle;
 use om_api::{Om, OmOverview, RequestContext, Requester};
 use rpc::CallContext;
 use runtime::{Clock, Entropy, Shutdown};
@@ -20,6 +19,7 @@ use scm_api::{
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
+use server_process::Metrics;
 use sha2::{Digest, Sha256};
 use types::{ContainerId, MemberId, RequestId};
 
@@ -87,7 +87,7 @@ pub(crate) struct Operations {
 
 pub(crate) struct Admin {
     pub(crate) ready: Arc<Readiness>,
-    pub(crate) metrics: PrometheusHandle,
+    pub(crate) metrics: Metrics,
     /// Bearer token that lets other machines read the metrics without a signature.
     pub(crate) metrics_token: Option<String>,
     pub(crate) clock: Arc<dyn Clock>,

@@ -45,7 +45,7 @@ export interface Operation {
   name: string;
   requests: number;
   errors: number;
-  /** Latency percentiles of recent requests, in milliseconds. */
+  /** Latency percentiles since the process started, in milliseconds. */
   p50: number | null;
   p99: number | null;
 }
@@ -98,20 +98,28 @@ export function rates(before: Totals, now: Totals): Point | null {
   };
 }
 
+/** Estimates a latency quantile in milliseconds, like `histogram_quantile` in Prometheus. */
+function quantile(samples: Sample[], operation: string, share: number): number | null {
+  // The buckets are cumulative and in ascending order. The last one has no upper bound.
+  const buckets = samples.filter(
+    ({ name, labels }) =>
+      name === 'gateway_request_seconds_bucket' && labels['operation'] === operation,
+  );
+  const rank = share * (buckets[buckets.length - 1]?.value ?? 0);
+  if (rank === 0) return null;
+  let [lower, below] = [0, 0];
+  for (const { labels, value } of buckets.slice(0, -1)) {
+    const upper = Number(labels['le']);
+    if (value >= rank) return (lower + ((upper - lower) * (rank - below)) / (value - below)) * 1000;
+    [lower, below] = [upper, value];
+  }
+  return lower * 1000;
+}
+
 export function operations(samples: Sample[]): Operation[] {
   const names = new Set(
     samples.filter((s) => s.name === 'gateway_requests_total').map((s) => s.labels['operation']!),
   );
-  const quantile = (name: string, quantile: string) => {
-    const found = samples.find(
-      ({ name: metric, labels }) =>
-        metric === 'gateway_request_seconds' &&
-        labels['operation'] === name &&
-        labels['quantile'] === quantile,
-    );
-    // Without recent requests, the quantiles are 0.
-    return found && found.value > 0 ? found.value * 1000 : null;
-  };
   return [...names]
     .map((name) => ({
       name,
@@ -121,8 +129,8 @@ export function operations(samples: Sample[]): Operation[] {
         'gateway_requests_total',
         (sample) => sample.labels['operation'] === name && isError(sample),
       ),
-      p50: quantile(name, '0.5'),
-      p99: quantile(name, '0.99'),
+      p50: quantile(samples, name, 0.5),
+      p99: quantile(samples, name, 0.99),
     }))
     .sort((a, b) => b.requests - a.requests);
 }

@@ -126,7 +126,7 @@ function Operations({ samples }: { samples: Sample[] }) {
   return (
     <Section
       title="Operations"
-      description="Totals since the process started, and latencies of recent requests"
+      description="Totals and estimated latencies since the process started"
     >
       <Table aria-label="Operations">
         <Table.Thead>
