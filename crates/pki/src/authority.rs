@@ -8,9 +8,8 @@ use std::fmt;
 use std::time::Duration;
 
 use rcgen::{
-    BasicConstraints, CertificateParams, CertificateSigningRequestParams, DistinguishedName,
-    DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
-    PKCS_ECDSA_P256_SHA256, PublicKeyData, SanType, SerialNumber,
+    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
+    Issuer, KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, SanType, SerialNumber,
 };
 use runtime::{Entropy, SystemEntropy};
 use rustls::pki_types::pem::PemObject;
@@ -20,7 +19,7 @@ use types::{ClusterId, Timestamp};
 use zeroize::Zeroizing;
 
 use crate::identity::{IdentityError, Issued, NodeIdentity};
-use crate::verify;
+use crate::x509::{self, RequestedKey};
 use crate::{NodeId, NodeName, PeerRole};
 
 /// CA certificate lifetime. CA renewal is not implemented yet, so the lifetime is a generous 20
@@ -52,13 +51,11 @@ impl ClusterCa {
 
     pub fn generate(cluster: ClusterId, now: Timestamp) -> Result<Self, SignError> {
         let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(SignError::Failed)?;
-        let mut params = base_params(now, AUTHORITY_VALIDITY)?;
-        params.distinguished_name.push(DnType::CommonName, format!("trioxide cluster {cluster}"));
-        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+        let params = base_params(now, AUTHORITY_VALIDITY)?;
+        let mut params = as_authority(params, cluster);
         params.subject_alt_names = vec![uri(NodeId::cluster_uri(cluster))?];
         let certificate = params.self_signed(&key).map_err(SignError::Failed)?;
-        Self::from_parts(cluster, certificate.into(), key).map_err(SignError::Failed)
+        Ok(Self::from_parts(cluster, certificate.into(), key))
     }
 
     /// Parses the certificate and the key from the output of [`Self::to_pem`].
@@ -70,14 +67,13 @@ impl ClusterCa {
             .map_err(malformed("cannot parse the authority's key"))?;
         let key = KeyPair::from_pkcs8_der_and_sign_algo(&key, &PKCS_ECDSA_P256_SHA256)
             .map_err(|_| IdentityError::Malformed("cannot parse the authority's key"))?;
-        let cluster = verify::cluster_of(&certificate)?;
-        if verify::public_key_of(&certificate)? != key.der_bytes() {
+        let cluster = x509::cluster_of(&certificate)?;
+        if !x509::is_for_key(&certificate, &key) {
             return Err(IdentityError::Malformed(
                 "the authority's private key does not match its certificate",
             ));
         }
-        Self::from_parts(cluster, certificate, key)
-            .map_err(|_| IdentityError::Malformed("cannot parse the authority's certificate"))
+        Ok(Self::from_parts(cluster, certificate, key))
     }
 
     /// Returns the certificate and the key. The key is the cluster's most sensitive secret.
@@ -101,14 +97,7 @@ impl ClusterCa {
         now: Timestamp,
         validity: Duration,
     ) -> Result<Issued, SignError> {
-        // Parsing also verifies that the requester has the private key.
-        let request =
-            CertificateSigningRequestParams::from_der(&CertificateSigningRequestDer::from(request))
-                .map_err(|_| SignError::BadRequest)?;
-        let uncompressed_p256_point = request.public_key.der_bytes().len() == 65;
-        if request.public_key.algorithm() != &PKCS_ECDSA_P256_SHA256 || !uncompressed_p256_point {
-            return Err(SignError::BadRequest);
-        }
+        let key = RequestedKey::from_request(request).ok_or(SignError::BadRequest)?;
         let node = NodeId { cluster: self.cluster, role, name: name.clone() };
         let mut params = base_params(now, validity)?;
         params.distinguished_name.push(DnType::CommonName, node.to_string());
@@ -118,8 +107,7 @@ impl ClusterCa {
             vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         params.use_authority_key_identifier_extension = true;
         params.subject_alt_names = vec![uri(node.uri())?];
-        let certificate =
-            params.signed_by(&request.public_key, &self.issuer).map_err(SignError::Failed)?;
+        let certificate = params.signed_by(&key, &self.issuer).map_err(SignError::Failed)?;
         Ok(Issued {
             cluster: self.cluster,
             chain: vec![certificate.der().to_vec().into()],
@@ -142,13 +130,9 @@ impl ClusterCa {
         request.accept(&issued)
     }
 
-    fn from_parts(
-        cluster: ClusterId,
-        certificate: CertificateDer<'static>,
-        key: KeyPair,
-    ) -> Result<Self, rcgen::Error> {
-        let issuer = Issuer::from_ca_cert_der(&certificate, key)?;
-        Ok(Self { cluster, certificate, issuer })
+    fn from_parts(cluster: ClusterId, certificate: CertificateDer<'static>, key: KeyPair) -> Self {
+        let issuer = Issuer::new(as_authority(CertificateParams::default(), cluster), key);
+        Self { cluster, certificate, issuer }
     }
 }
 
@@ -183,6 +167,16 @@ impl KeyRequest {
     pub fn accept(self, issued: &Issued) -> Result<NodeIdentity, IdentityError> {
         NodeIdentity::assemble(PrivatePkcs8KeyDer::from(self.key.serialize_der()), issued)
     }
+}
+
+/// Sets the fields of the CA's certificate that also apply to its signatures. They must never
+/// change: new certificates would not chain to the CA of an existing cluster.
+fn as_authority(mut params: CertificateParams, cluster: ClusterId) -> CertificateParams {
+    params.distinguished_name = DistinguishedName::new();
+    params.distinguished_name.push(DnType::CommonName, format!("trioxide cluster {cluster}"));
+    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+    params
 }
 
 fn base_params(now: Timestamp, validity: Duration) -> Result<CertificateParams, SignError> {
@@ -232,6 +226,15 @@ mod tests {
     }
 
     #[test]
+    fn the_name_of_an_authority_never_changes() {
+        let ca = ClusterCa::generate(ClusterId::from_u128(5), NOW).expect("generated");
+        let certificate = webpki::EndEntityCert::try_from(&ca.certificate).expect("parses");
+        let common_name = b"\x31\x3a\x30\x38\x06\x03\x55\x04\x03\x0c\x31";
+        let text = b"trioxide cluster 00000000000000000000000000000005";
+        assert_eq!(certificate.subject(), [&common_name[..], text].concat());
+    }
+
+    #[test]
     fn an_authority_with_the_key_of_another_one_does_not_load() {
         let one = ClusterCa::generate(ClusterId::from_u128(5), NOW).expect("generated");
         let other = ClusterCa::generate(ClusterId::from_u128(5), NOW).expect("generated");
@@ -254,11 +257,9 @@ mod tests {
             NodeIdentity::assemble(PrivatePkcs8KeyDer::from(key.serialize_der()), &issued)
                 .expect("is consistent");
         assert_eq!(identity.node().role, PeerRole::Gateway);
-        let (_, certificate) =
-            x509_parser::parse_x509_certificate(&identity.chain()[0]).expect("parses");
-        assert!(!certificate.is_ca());
-        let names = certificate.subject_alternative_name().expect("parses").expect("exists");
-        assert_eq!(names.value.general_names.len(), 1);
+        // Assembling has verified the chain, which fails for the certificate of a CA.
+        let certificate = webpki::EndEntityCert::try_from(&identity.chain()[0]).expect("parses");
+        assert_eq!(certificate.valid_dns_names().count(), 0);
     }
 
     #[test]
@@ -269,7 +270,7 @@ mod tests {
         let csr = KeyRequest::generate().expect("generated").csr().to_vec();
         let key_in = |issued: Issued| {
             let own = CertificateDer::from(issued.chain.first().expect("one").to_vec());
-            verify::public_key_of(&own).expect("has a key")
+            webpki::EndEntityCert::try_from(&own).expect("parses").subject_public_key_info()
         };
         let key = key_in(sign(&csr).expect("signed"));
         for position in 0..csr.len() {

@@ -14,14 +14,13 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use minicbor::bytes::ByteVec;
 use minicbor::{Decode, Encode};
-use rcgen::PublicKeyData;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
 use types::{ClusterId, Timestamp};
 use zeroize::Zeroizing;
 
 use crate::authority::SignError;
-use crate::{NodeId, verify};
+use crate::{NodeId, verify, x509};
 
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
@@ -87,18 +86,18 @@ impl NodeIdentity {
         let (own, between) = chain
             .split_first()
             .ok_or(IdentityError::Malformed("the chain contains no certificate"))?;
-        let node = verify::node_of(own)?;
-        if verify::cluster_of(&authority)? != node.cluster {
+        let node = x509::node_of(own)?;
+        if x509::cluster_of(&authority)? != node.cluster {
             return Err(IdentityError::Malformed(
                 "the certificate and its CA belong to different clusters",
             ));
         }
         let pair = rcgen::KeyPair::try_from(&key)
             .map_err(|_| IdentityError::Malformed("cannot parse the private key"))?;
-        if verify::public_key_of(own)? != pair.der_bytes() {
+        if !x509::is_for_key(own, &pair) {
             return Err(IdentityError::Malformed("the private key does not match the certificate"));
         }
-        let (begins, ends) = verify::validity_of(own)?;
+        let (begins, ends) = x509::validity_of(own)?;
         verify::signed_by(own, between, &authority, begins)?;
         Ok(Self { node, key, chain, authority, begins, ends })
     }

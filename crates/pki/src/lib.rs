@@ -20,6 +20,7 @@ mod names;
 mod tls;
 mod token;
 mod verify;
+mod x509;
 
 pub use authority::{ClusterCa, KeyRequest, SignError};
 pub use identity::{IdentityError, Issued, NodeIdentity};

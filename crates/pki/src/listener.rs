@@ -14,7 +14,7 @@ use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use types::Timestamp;
 
-use crate::verify;
+use crate::x509;
 
 #[derive(Debug, thiserror::Error)]
 pub enum CertificateError {
@@ -52,7 +52,7 @@ impl Shown {
             .map_err(CertificateError::Chain)?;
         let first = chain.first().ok_or(CertificateError::Empty)?;
         let (begins, expires) =
-            verify::validity_of(first).map_err(|_| CertificateError::Malformed)?;
+            x509::validity_of(first).map_err(|_| CertificateError::Malformed)?;
         let key = PrivateKeyDer::from_pem_slice(key).map_err(CertificateError::Key)?;
         // This also fails if the key belongs to another certificate.
         let key = CertifiedKey::from_der(chain, key, &aws_lc_rs::default_provider())

@@ -19,6 +19,7 @@ use tokio_rustls::{LazyConfigAcceptor, TlsConnector, client, server};
 
 use crate::identity::{IdentityError, NodeIdentity};
 use crate::verify::{self, Anyone, MembersOnly};
+use crate::x509;
 use crate::{NodeId, PeerRole};
 
 /// Handshake timeout. It is long enough for slow networks, and short enough that idle
@@ -248,7 +249,7 @@ where
 }
 
 fn peer_of(certificates: Option<&[CertificateDer<'_>]>) -> Option<NodeId> {
-    certificates.and_then(<[_]>::first).and_then(|own| verify::node_of(own).ok())
+    certificates.and_then(<[_]>::first).and_then(|own| x509::node_of(own).ok())
 }
 
 impl Configs {

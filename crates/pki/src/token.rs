@@ -5,13 +5,19 @@ use std::fmt;
 use hmac::{Hmac, KeyInit, Mac};
 use runtime::Entropy;
 use sha2::Sha256;
-use zeroize::{Zeroize, ZeroizeOnDrop, Zeroizing};
+use zeroize::{Zeroize, Zeroizing};
 
 /// Join token with 256 random bits. An enrolling process sends a MAC, keyed with the token, to a
 /// server that it cannot trust yet. That server could try to brute-force the token offline, so
 /// shorter tokens are rejected.
-#[derive(Clone, Zeroize, ZeroizeOnDrop)]
+#[derive(Clone)]
 pub struct JoinToken([u8; 32]);
+
+impl Drop for JoinToken {
+    fn drop(&mut self) {
+        self.0.zeroize();
+    }
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a join token is `{}` followed by 64 hexadecimal digits", JoinToken::PREFIX)]

@@ -14,11 +14,9 @@ use rustls::{
     SignatureScheme,
 };
 use types::{ClusterId, Timestamp};
-use x509_parser::certificate::X509Certificate;
-use x509_parser::extensions::GeneralName;
 
-use crate::NodeId;
 use crate::identity::IdentityError;
+use crate::x509::{node_of, validity_of};
 
 /// Cipher suites for all connections. AES-128 comes first, because it is secure enough and the
 /// fastest on machines with AES instructions.
@@ -239,52 +237,4 @@ pub(crate) fn signed_by(
     let algorithms = provider().signature_verification_algorithms.all;
     verify_server_cert_signed_by_trust_anchor(&parsed, &roots(authority)?, between, at, algorithms)
         .map_err(|_| IdentityError::Unsigned)
-}
-
-/// Returns the identity in a certificate. It is trustworthy only after the chain has been verified.
-pub(crate) fn node_of(certificate: &CertificateDer<'_>) -> Result<NodeId, IdentityError> {
-    with_only_uri(certificate, |uri| NodeId::parse_uri(uri).ok())
-}
-
-/// Returns the cluster to which this authority belongs.
-pub(crate) fn cluster_of(authority: &CertificateDer<'_>) -> Result<ClusterId, IdentityError> {
-    with_only_uri(authority, NodeId::parse_cluster_uri)
-}
-
-/// Reads the certificate's identity URI, failing unless there is exactly one. Multiple URIs would
-/// make the holder's identity ambiguous.
-fn with_only_uri<T>(
-    certificate: &CertificateDer<'_>,
-    read: impl FnOnce(&str) -> Option<T>,
-) -> Result<T, IdentityError> {
-    const WHAT: IdentityError = IdentityError::Malformed("a certificate has no valid name");
-    let certificate = parse(certificate)?;
-    let names = certificate.subject_alternative_name().map_err(|_| WHAT)?.ok_or(WHAT)?.value;
-    match names.general_names.as_slice() {
-        [GeneralName::URI(uri)] => read(uri).ok_or(WHAT),
-        _ => Err(WHAT),
-    }
-}
-
-pub(crate) fn public_key_of(certificate: &CertificateDer<'_>) -> Result<Vec<u8>, IdentityError> {
-    Ok(parse(certificate)?.public_key().subject_public_key.data.to_vec())
-}
-
-pub(crate) fn validity_of(
-    certificate: &CertificateDer<'_>,
-) -> Result<(Timestamp, Timestamp), IdentityError> {
-    let validity = parse(certificate)?.validity().clone();
-    let at =
-        |seconds: i64| Timestamp(u64::try_from(seconds).unwrap_or_default().saturating_mul(1000));
-    Ok((at(validity.not_before.timestamp()), at(validity.not_after.timestamp())))
-}
-
-fn parse<'a>(certificate: &'a CertificateDer<'_>) -> Result<X509Certificate<'a>, IdentityError> {
-    let (rest, parsed) = x509_parser::parse_x509_certificate(certificate)
-        .map_err(|_| IdentityError::Malformed("cannot parse a certificate"))?;
-    if rest.is_empty() {
-        Ok(parsed)
-    } else {
-        Err(IdentityError::Malformed("unexpected data after the certificate"))
-    }
 }
