@@ -40,6 +40,11 @@ fn rows_encode_as_in_earlier_releases() {
         hex(&tables::encode(&container)),
         "8b010300000000f5191000500909090909090909090909090909090900f4"
     );
+    let pending_holes = vec![crate::space::Span { start: 4096, end: 8192 }];
+    assert_eq!(
+        hex(&tables::encode(&ContainerRow { pending_holes, ..container })),
+        "8d010300000000f5191000500909090909090909090909090909090900f4f68182191000192000"
+    );
     let member = GroupMember {
         member: MemberId(1),
         datanode: DatanodeId(2),

@@ -288,8 +288,10 @@ impl Replay {
             self.torn.remove(&local);
             self.torn_at_close.remove(&local);
             self.deleted.insert(local);
-            self.blocks.remove(&local);
-            self.written.remove(&local);
+            // A crash may have prevented the flush that frees their space.
+            for row in self.blocks.remove(&local).into_iter().chain(self.written.remove(&local)) {
+                self.abandon(local, &row);
+            }
             if body.leaves_tombstones {
                 self.blocks.insert(local, BlockRow::tombstone());
             }

@@ -188,7 +188,7 @@ pub struct ContainerRow {
     /// Free pages that may still be allocated in the file. Holes are punched after the row is
     /// committed, and are durable only after the next sync, so they are punched again at startup.
     #[n(12)]
-    #[cbor(default)]
+    #[cbor(skip_if = "Vec::is_empty")]
     pub pending_holes: Vec<Span>,
 }
 

@@ -159,7 +159,7 @@ impl Container {
         }
         let row = ContainerRow::new(body.pipeline, Salt(body.salt));
         let container = Arc::new(Self::new(disk, id, row));
-        container.recover(FIRST_RECORD_AT)?;
+        container.recover(FIRST_RECORD_AT, Vec::new())?;
         container.mark_dirty(&mut container.live.lock());
         Ok(Some(container))
     }

@@ -139,16 +139,18 @@ impl Container {
         length: u64,
     ) -> Result<Arc<Self>, DiskError> {
         let (indexed_to, holes) = (row.indexed_to, row.pending_holes.clone());
+        let free = disk.index.with_retries(|| disk.index.free_spans(id, indexed_to));
+        let free = free.map_err(|fault| disk.fault(fault))?;
+        let free_to = free.last().map(|span| align_record(span.end));
         let container = Arc::new(Self::new(disk, id, row));
         if length > indexed_to {
-            container.recover(indexed_to)?;
+            container.recover(indexed_to, free)?;
         }
-        // A truncated file may end before its holes. New records must not be written there, because
-        // another crash would cause the holes to be punched again.
-        let holes_end = holes.iter().map(|hole| hole.end).max().unwrap_or(0);
-        if holes_end > length.max(indexed_to) {
+        // A truncated file may end before its free spans. New records must not be written into
+        // them, because they could be punched out.
+        if free_to > Some(length) {
             let mut live = container.live.lock();
-            live.tail = live.tail.max(Some(holes_end));
+            live.tail = live.tail.max(free_to);
         }
         container.punch(holes)?;
         Ok(container)
@@ -184,9 +186,11 @@ impl Container {
     }
 
     /// Indexes the blocks stored in the file after `from`. The index already covers everything
-    /// before that position.
-    fn recover(self: &Arc<Self>, from: u64) -> Result<(), DiskError> {
+    /// before that position. Blocks in the `free` spans are ignored, even if their holes have not
+    /// been punched yet.
+    fn recover(self: &Arc<Self>, from: u64, free: Vec<Span>) -> Result<(), DiskError> {
         let mut replay = Replay::default();
+        replay.expect_free(free);
         let file = self.file()?;
         runtime::drop_cached_pages(&file)
             .map_err(|error| self.disk.fail(format!("syncing a container file: {error}")))?;

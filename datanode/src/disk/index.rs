@@ -249,6 +249,28 @@ impl Index {
         })
     }
 
+    /// Returns a container's free spans that end after the offset `from`, in order.
+    pub(crate) fn free_spans(
+        &self,
+        container: ContainerId,
+        from: u64,
+    ) -> Result<Vec<Span>, StorageFault> {
+        let (first, last) = (block_key(container, 0), block_key(container, u64::MAX));
+        self.read(|read| {
+            let table = read.open_table(DEAD).map_err(fault)?;
+            let mut spans = Vec::new();
+            for entry in table.range(first.as_slice()..=last.as_slice()).map_err(fault)?.rev() {
+                let span = span_of(entry)?;
+                if span.end <= from {
+                    break;
+                }
+                spans.push(span);
+            }
+            spans.reverse();
+            Ok(spans)
+        })
+    }
+
     pub(crate) fn containers(&self) -> Result<BTreeMap<ContainerId, ContainerRow>, StorageFault> {
         let row = |entry: Entry<'_>| {
             let (key, value) = entry.map_err(fault)?;
@@ -382,6 +404,13 @@ fn remove_tombstones(
         .map_err(fault)
 }
 
+/// Decodes a row of the table of free spans.
+fn span_of(entry: Entry<'_>) -> Result<Span, StorageFault> {
+    let (key, value) = entry.map_err(fault)?;
+    let (_, start) = split_block_key(key.value())?;
+    Ok(Span { start, end: open(key.value(), value.value(), "a free span")? })
+}
+
 /// Adds a free span to the table, merged with its neighbors, and returns the pages that can be
 /// punched out.
 fn free_span(
@@ -389,12 +418,7 @@ fn free_span(
     container: ContainerId,
     span: Span,
 ) -> Result<Option<Span>, StorageFault> {
-    let neighbor = |entry: Option<Entry<'_>>| -> Result<Option<Span>, StorageFault> {
-        let Some(entry) = entry else { return Ok(None) };
-        let (key, value) = entry.map_err(fault)?;
-        let (_, start) = split_block_key(key.value())?;
-        Ok(Some(Span { start, end: open(key.value(), value.value(), "a free span")? }))
-    };
+    let neighbor = |entry: Option<Entry<'_>>| entry.map(span_of).transpose();
     let (first, at, last) =
         (block_key(container, 0), block_key(container, span.start), block_key(container, u64::MAX));
     let before =

@@ -3,6 +3,7 @@
 
 use std::fs::File;
 use std::os::unix::fs::{FileExt, MetadataExt};
+use std::path::Path;
 use std::sync::Arc;
 
 use datanode_api::{
@@ -15,6 +16,7 @@ use scm_api::token::{Access, Target};
 use scm_api::{Order, ReplicaState};
 
 use super::rig::*;
+use crate::container::Incoming;
 use crate::disk::{Changes, Index};
 
 fn held_bytes(node: &Node) -> u64 {
@@ -62,6 +64,13 @@ async fn the_space_of_small_and_large_deleted_blocks_is_released() {
     node.stop().await;
 }
 
+/// Writes the earlier content of a stopped datanode's container file back, as a power cut can.
+fn undo_holes(dir: &Path, without_holes: &[u8]) {
+    let path = dir.join(format!("disk/containers/{}.data", CONTAINER.0));
+    let file = File::options().write(true).open(path).expect("opens");
+    file.write_all_at(without_holes, 0).expect("written");
+}
+
 /// Returns whether the container's file holds the middle of these bytes.
 fn holds(node: &Node, bytes: &[u8]) -> bool {
     let middle = &bytes[bytes.len() / 2..][..64];
@@ -84,9 +93,7 @@ async fn holes_that_a_power_cut_has_undone_are_punched_again() {
     delete(&node, 1, [2]).await;
     assert!(!holds(&node, &bytes(2)));
     node.kill(&dir.path().join("b")).await;
-    let path = dir.path().join(format!("b/disk/containers/{}.data", CONTAINER.0));
-    let file = File::options().write(true).open(path).expect("opens");
-    file.write_all_at(&without_holes, 0).expect("written");
+    undo_holes(&dir.path().join("b"), &without_holes);
     let node = world.start("dn1", &dir.path().join("b")).await;
     assert!(!holds(&node, &bytes(2)), "the deleted bytes are still in the file");
     for local in [1, 3] {
@@ -101,7 +108,61 @@ async fn holes_that_a_power_cut_has_undone_are_punched_again() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_pending_hole_behind_the_end_of_a_truncated_file_never_hits_a_new_block() {
+async fn a_block_that_was_deleted_before_its_first_flush_is_freed_after_a_crash() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let world = World::new();
+    let node = world.start("dn1", &dir.path().join("a")).await;
+    world.pipeline(&[&node]).await;
+    let (client, bytes) = (world.client(), content(2, 200_000));
+    write(&client, &[&node], 1, &content(1, 5000)).await.expect("written");
+    node.flush().await;
+    write(&client, &[&node], 2, &bytes).await.expect("written");
+    let container = node.datanode.inner().store.get(CONTAINER).expect("there");
+    container.lock_rows().delete(&[2]).expect("deletes");
+    node.kill(&dir.path().join("b")).await;
+    let node = world.start("dn1", &dir.path().join("b")).await;
+    delete(&node, 1, [2]).await;
+    assert!(!holds(&node, &bytes), "the deleted bytes are still in the file");
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_freed_copy_of_a_block_does_not_replace_the_live_one_after_a_power_cut() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let world = World::new();
+    let node = world.start("dn1", &dir.path().join("a")).await;
+    world.pipeline(&[&node]).await;
+    write(&world.client(), &[&node], 1, &content(1, 5000)).await.expect("written");
+    let store = &node.datanode.inner().store;
+    let (container, bytes) = (store.get(CONTAINER).expect("there"), content(2, 200_000));
+    // Because this upload is still running, the next start scans everything that follows.
+    let mut running = Incoming::begin(&container, 3, 1 << 20);
+    running.write(vec![content(3, 100)]).expect("written");
+    let (written, _) = Incoming::begin(&container, 2, 200_000)
+        .finish_with(vec![bytes.clone()])
+        .await
+        .expect("written");
+    // A second upload of the block is complete in the file, but is then canceled.
+    let mut second = Incoming::begin(&container, 2, 200_000);
+    second.write(vec![bytes.clone()]).expect("written");
+    second.complete().expect("written");
+    drop(second);
+    let without_holes = std::fs::read(node.data_file()).expect("there");
+    store.flush(&store.disks[0], None).expect("flushes");
+    let live = container.lookup(2).expect("reads").expect("there");
+    assert_eq!(live.length, written.length);
+    node.kill(&dir.path().join("b")).await;
+    undo_holes(&dir.path().join("b"), &without_holes);
+    let node = world.start("dn1", &dir.path().join("b")).await;
+    let store = &node.datanode.inner().store;
+    store.flush(&store.disks[0], None).expect("flushes");
+    assert_eq!(store.get(CONTAINER).expect("there").lookup(2).expect("reads"), Some(live));
+    assert!(holds(&node, &bytes));
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_pending_hole_after_the_end_of_a_truncated_file_never_hits_a_new_block() {
     let dir = tempfile::tempdir().expect("a directory");
     let world = World::new();
     let node = world.start("dn1", &dir.path().join("a")).await;
@@ -112,9 +173,9 @@ async fn a_pending_hole_behind_the_end_of_a_truncated_file_never_hits_a_new_bloc
     {
         let path = dir.path().join("a/disk/index.redb");
         let index = Index::open(&path, 1 << 20, &Arc::default()).expect("opens");
-        let mut row = index.containers().expect("reads").remove(&CONTAINER).expect("there");
-        row.pending_holes = vec![Span { start: 16 * PAGE, end: 256 * PAGE }];
-        let changes = Changes { containers: vec![(CONTAINER, row)], ..Changes::default() };
+        let row = index.containers().expect("reads").remove(&CONTAINER).expect("there");
+        let dead = vec![(CONTAINER, Span { start: 16 * PAGE, end: 256 * PAGE })];
+        let changes = Changes { containers: vec![(CONTAINER, row)], dead, ..Changes::default() };
         index.commit(changes).expect("commits");
     }
     let node = world.start("dn1", &dir.path().join("a")).await;
