@@ -45,7 +45,7 @@ export interface Operation {
   name: string;
   requests: number;
   errors: number;
-  /** Latency percentiles since the process started, in milliseconds. */
+  /** Latency percentiles of recent requests, in milliseconds. */
   p50: number | null;
   p99: number | null;
 }
@@ -98,15 +98,26 @@ export function rates(before: Totals, now: Totals): Point | null {
   };
 }
 
-/** Estimates a latency quantile in milliseconds, like `histogram_quantile` in Prometheus. */
-function quantile(samples: Sample[], operation: string, share: number): number | null {
-  // The buckets are cumulative and in ascending order. The last one has no upper bound.
-  const buckets = samples.filter(
-    ({ name, labels }) =>
-      name === 'gateway_request_seconds_bucket' && labels['operation'] === operation,
-  );
+/** Returns the buckets of the latency histograms. They are cumulative and in ascending order. */
+export function latencyBuckets(samples: Sample[]): Sample[] {
+  return samples.filter(({ name }) => name === 'gateway_request_seconds_bucket');
+}
+
+/**
+ * Estimates a latency quantile of the requests between two scrapes, in milliseconds, like
+ * `histogram_quantile` in Prometheus.
+ */
+function quantile(before: Sample[], now: Sample[], operation: string, share: number) {
+  const own = (samples: Sample[]) =>
+    latencyBuckets(samples).filter(({ labels }) => labels['operation'] === operation);
+  const earlier = own(before);
+  const buckets = own(now).map(({ labels, value }, at) => ({
+    labels,
+    value: value - (earlier[at]?.value ?? 0),
+  }));
   const rank = share * (buckets[buckets.length - 1]?.value ?? 0);
-  if (rank === 0) return null;
+  if (rank <= 0) return null;
+  // The last bucket has no upper bound.
   let [lower, below] = [0, 0];
   for (const { labels, value } of buckets.slice(0, -1)) {
     const upper = Number(labels['le']);
@@ -116,7 +127,7 @@ function quantile(samples: Sample[], operation: string, share: number): number |
   return lower * 1000;
 }
 
-export function operations(samples: Sample[]): Operation[] {
+export function operations(samples: Sample[], before: Sample[]): Operation[] {
   const names = new Set(
     samples.filter((s) => s.name === 'gateway_requests_total').map((s) => s.labels['operation']!),
   );
@@ -129,8 +140,8 @@ export function operations(samples: Sample[]): Operation[] {
         'gateway_requests_total',
         (sample) => sample.labels['operation'] === name && isError(sample),
       ),
-      p50: quantile(samples, name, 0.5),
-      p99: quantile(samples, name, 0.99),
+      p50: quantile(before, samples, name, 0.5),
+      p99: quantile(before, samples, name, 0.99),
     }))
     .sort((a, b) => b.requests - a.requests);
 }

@@ -2,7 +2,7 @@
 import { Badge, Paper, SimpleGrid, Stack, Table, Text, Title } from '@mantine/core';
 import { useCallback, useEffect, useState } from 'react';
 import type { Admin } from '../api/admin';
-import { errors, operations, parseMetrics, rates, totals } from '../api/metrics';
+import { errors, latencyBuckets, operations, parseMetrics, rates, totals } from '../api/metrics';
 import type { Point, Sample } from '../api/metrics';
 import { Chart } from '../parts/chart';
 import type { Series } from '../parts/chart';
@@ -15,6 +15,8 @@ import { useSession } from '../session';
 const READ_EVERY = 2000;
 /** Ten minutes. */
 const MAX_POINTS = 300;
+/** Number of scrapes that the latency percentiles cover: one minute. */
+const MAX_SCRAPES = 31;
 
 /** Keeps the points while the user is on another page. */
 const history: { of: Admin | null; last: ReturnType<typeof totals> | null; points: Point[] } = {
@@ -26,6 +28,7 @@ const history: { of: Admin | null; last: ReturnType<typeof totals> | null; point
 function useMetrics() {
   const { admin } = useSession();
   const [samples, setSamples] = useState<Sample[]>([]);
+  const [scrapes, setScrapes] = useState<Sample[][]>([]);
   const [error, setError] = useState<Error>();
   const read = useCallback(async () => {
     try {
@@ -36,6 +39,8 @@ function useMetrics() {
       if (point) history.points = [...history.points, point].slice(-MAX_POINTS);
       history.last = now;
       setSamples(found);
+      // Without a point, this is the first scrape or the process has restarted.
+      setScrapes((known) => [...(point ? known : []), latencyBuckets(found)].slice(-MAX_SCRAPES));
       setError(undefined);
     } catch (error) {
       setError(error as Error);
@@ -43,7 +48,8 @@ function useMetrics() {
   }, [admin]);
   useEffect(() => void read(), [read]);
   useInterval(read, READ_EVERY);
-  return { samples, error, points: history.of === admin ? history.points : [] };
+  const points = history.of === admin ? history.points : [];
+  return { samples, before: scrapes[0] ?? [], error, points };
 }
 
 function rate(value: number): string {
@@ -51,7 +57,7 @@ function rate(value: number): string {
 }
 
 export function Metrics() {
-  const { samples, error, points } = useMetrics();
+  const { samples, before, error, points } = useMetrics();
   const times = points.map(({ at }) => at);
   const last = points[points.length - 1];
   const card = (
@@ -115,18 +121,18 @@ export function Metrics() {
           true,
         )}
       </SimpleGrid>
-      <Operations samples={samples} />
+      <Operations samples={samples} before={before} />
       <Errors samples={samples} />
     </Stack>
   );
 }
 
-function Operations({ samples }: { samples: Sample[] }) {
-  const rows = operations(samples).slice(0, 15);
+function Operations({ samples, before }: { samples: Sample[]; before: Sample[] }) {
+  const rows = operations(samples, before).slice(0, 15);
   return (
     <Section
       title="Operations"
-      description="Totals and estimated latencies since the process started"
+      description="Totals since the process started, and estimated latencies of recent requests"
     >
       <Table aria-label="Operations">
         <Table.Thead>
