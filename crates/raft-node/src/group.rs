@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{
@@ -20,6 +21,7 @@ use tokio::time::timeout_at;
 use types::{Endpoint, GroupId, LogIndex, MemberId, RaftRole, RequestId};
 
 use self::reads::{ReadRefused, Reader};
+use crate::opaque::Opaque;
 use crate::raft::{LeaderContact, MachineAdapter, Network, Node, Payload, Raft, TypeConfig};
 use crate::wal::{StoredVote, Wal};
 use crate::{BootstrapError, GroupStatus, HostConfig, Leadership, MemberStatus, ProposeError};
@@ -50,7 +52,7 @@ pub(crate) struct Parts {
 
 /// Handle to this process's member of a group.
 #[derive(Clone)]
-pub struct Group(Arc<Inner>);
+pub struct Group(Opaque<Inner>);
 
 struct Inner {
     id: GroupId,
@@ -119,7 +121,7 @@ impl Group {
         let me = *raft.node_id();
         let durable = AtomicU64::new(adapter.flushed().index().0);
         let proposals = Semaphore::new((config.proposal_bytes / PROPOSAL_UNIT).max(1));
-        let group = Self(Arc::new(Inner {
+        let group = Self(Opaque::new(Inner {
             id,
             me,
             raft,
@@ -175,22 +177,24 @@ impl Group {
 
     /// Creates a new group with these members. Must be called exactly once, on exactly one member,
     /// before any member has state.
-    pub async fn bootstrap(
+    pub fn bootstrap(
         &self,
         members: BTreeMap<MemberId, Endpoint>,
-    ) -> Result<(), BootstrapError> {
-        let members: BTreeMap<u64, Node> =
-            members.into_iter().map(|(id, endpoint)| (id.0, Node(endpoint))).collect();
-        match self.0.raft.initialize(members).await {
-            Ok(()) => Ok(()),
-            Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {
-                Err(BootstrapError::AlreadyInitialized)
+    ) -> BoxFuture<'_, Result<(), BootstrapError>> {
+        Box::pin(async move {
+            let members: BTreeMap<u64, Node> =
+                members.into_iter().map(|(id, endpoint)| (id.0, Node(endpoint))).collect();
+            match self.0.raft.initialize(members).await {
+                Ok(()) => Ok(()),
+                Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {
+                    Err(BootstrapError::AlreadyInitialized)
+                }
+                Err(RaftError::APIError(InitializeError::NotInMembers(_))) => {
+                    Err(BootstrapError::NotAMember)
+                }
+                Err(RaftError::Fatal(why)) => Err(BootstrapError::Stopped(why.to_string())),
             }
-            Err(RaftError::APIError(InitializeError::NotInMembers(_))) => {
-                Err(BootstrapError::NotAMember)
-            }
-            Err(RaftError::Fatal(why)) => Err(BootstrapError::Stopped(why.to_string())),
-        }
+        })
     }
 
     /// Whether the group has members, or this member has voted.
@@ -201,40 +205,50 @@ impl Group {
     /// Replicates a command and returns the result from the state machine. For a repeated request
     /// id, this is the result of the first attempt, as long as the state machine still has it
     /// cached.
-    pub async fn propose(
+    pub fn propose(
         &self,
         request: Option<RequestId>,
         command: Vec<u8>,
         deadline: Instant,
-    ) -> Result<Proposed, ProposeError> {
-        let payload = self.payload(request, command)?;
-        let until = tokio::time::Instant::from_std(deadline);
-        let Ok(permit) =
-            timeout_at(until, self.0.proposals.acquire_many(self.proposal_units(&payload))).await
-        else {
-            return Err(ProposeError::Busy);
-        };
-        let _permit = permit.map_err(|_| ProposeError::Stopped("shut down".to_owned()))?;
-        let leader_deadline = self.leader_deadline(deadline);
-        loop {
-            if Instant::now() >= deadline {
-                return Err(ProposeError::TooLate);
-            }
-            let written = match timeout_at(until, self.0.raft.client_write(payload.clone())).await {
-                Ok(Ok(written)) => written,
-                Ok(Err(error)) => match self.refusal(error, Instant::now() < leader_deadline) {
-                    Refusal::Retry => {
-                        tokio::time::sleep(pause()).await;
-                        continue;
-                    }
-                    Refusal::Final(error) => return Err(error),
-                },
-                Err(_) => {
-                    return Err(ProposeError::Unknown("no response by the deadline".to_owned()));
-                }
+    ) -> BoxFuture<'_, Result<Proposed, ProposeError>> {
+        Box::pin(async move {
+            let payload = self.payload(request, command)?;
+            let until = tokio::time::Instant::from_std(deadline);
+            let Ok(permit) =
+                timeout_at(until, self.0.proposals.acquire_many(self.proposal_units(&payload)))
+                    .await
+            else {
+                return Err(ProposeError::Busy);
             };
-            return Ok(Proposed { index: LogIndex(written.log_id.index), answer: written.data.0 });
-        }
+            let _permit = permit.map_err(|_| ProposeError::Stopped("shut down".to_owned()))?;
+            let leader_deadline = self.leader_deadline(deadline);
+            loop {
+                if Instant::now() >= deadline {
+                    return Err(ProposeError::TooLate);
+                }
+                let written = match timeout_at(until, self.0.raft.client_write(payload.clone()))
+                    .await
+                {
+                    Ok(Ok(written)) => written,
+                    Ok(Err(error)) => match self.refusal(error, Instant::now() < leader_deadline) {
+                        Refusal::Retry => {
+                            tokio::time::sleep(pause()).await;
+                            continue;
+                        }
+                        Refusal::Final(error) => return Err(error),
+                    },
+                    Err(_) => {
+                        return Err(ProposeError::Unknown(
+                            "no response by the deadline".to_owned(),
+                        ));
+                    }
+                };
+                return Ok(Proposed {
+                    index: LogIndex(written.log_id.index),
+                    answer: written.data.0,
+                });
+            }
+        })
     }
 
     /// Appends a command to the log without waiting for it to be committed. Later proposals by this
@@ -335,34 +349,40 @@ impl Group {
             metrics::counter!("raft_reads").increment(1);
             return Ok(());
         }
-        let until = tokio::time::Instant::from_std(deadline);
-        let leader_deadline = self.leader_deadline(deadline);
-        let stopped = || ProposeError::Stopped("shut down".to_owned());
-        loop {
-            let (reader, outcome) = oneshot::channel();
-            self.0.readers.send(reader).map_err(|_| stopped())?;
-            let refused = match timeout_at(until, outcome).await {
-                Ok(Ok(Ok(()))) => return Ok(()),
-                Ok(Ok(Err(refused))) => refused,
-                Ok(Err(_)) => return Err(stopped()),
-                Err(_) => return Err(ProposeError::TooLate),
-            };
-            match refused {
-                ReadRefused::NotLeading(forward) => {
-                    if let Refusal::Final(error) =
-                        self.forwarded(&forward, Instant::now() < leader_deadline)
-                    {
-                        return Err(error);
+        self.confirm_leadership(deadline).await
+    }
+
+    fn confirm_leadership(&self, deadline: Instant) -> BoxFuture<'_, Result<(), ProposeError>> {
+        Box::pin(async move {
+            let until = tokio::time::Instant::from_std(deadline);
+            let leader_deadline = self.leader_deadline(deadline);
+            let stopped = || ProposeError::Stopped("shut down".to_owned());
+            loop {
+                let (reader, outcome) = oneshot::channel();
+                self.0.readers.send(reader).map_err(|_| stopped())?;
+                let refused = match timeout_at(until, outcome).await {
+                    Ok(Ok(Ok(()))) => return Ok(()),
+                    Ok(Ok(Err(refused))) => refused,
+                    Ok(Err(_)) => return Err(stopped()),
+                    Err(_) => return Err(ProposeError::TooLate),
+                };
+                match refused {
+                    ReadRefused::NotLeading(forward) => {
+                        if let Refusal::Final(error) =
+                            self.forwarded(&forward, Instant::now() < leader_deadline)
+                        {
+                            return Err(error);
+                        }
                     }
+                    ReadRefused::NotConfirmed if Instant::now() >= leader_deadline => {
+                        return Err(ProposeError::NotLeader(None));
+                    }
+                    ReadRefused::NotConfirmed => {}
+                    ReadRefused::Stopped(why) => return Err(ProposeError::Stopped(why)),
                 }
-                ReadRefused::NotConfirmed if Instant::now() >= leader_deadline => {
-                    return Err(ProposeError::NotLeader(None));
-                }
-                ReadRefused::NotConfirmed => {}
-                ReadRefused::Stopped(why) => return Err(ProposeError::Stopped(why)),
+                tokio::time::sleep(pause()).await;
             }
-            tokio::time::sleep(pause()).await;
-        }
+        })
     }
 
     /// Returns the most recent time at which a majority is known to have recognized the leader

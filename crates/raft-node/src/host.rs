@@ -14,6 +14,7 @@ use tokio::sync::{oneshot, watch};
 use types::{GroupId, MemberId};
 
 use crate::group::{Failure, Group, Parts};
+use crate::opaque::Opaque;
 use crate::raft::{
     GroupEntry, LeaderContact, LogStore, MachineAdapter, Network, RaftService, start_raft,
 };
@@ -22,7 +23,7 @@ use crate::{HostConfig, OpenError, Progress, RaftTransport, StateMachine};
 
 /// Host of all groups in a process. Clones share the same log and groups.
 #[derive(Clone)]
-pub struct RaftHost(Arc<Host>);
+pub struct RaftHost(Opaque<Host>);
 
 struct Host {
     config: HostConfig,
@@ -54,7 +55,7 @@ impl RaftHost {
         let (dir, options) = (config.dir.clone(), config.wal.clone());
         let wal = tokio::task::spawn_blocking(move || Wal::open(&dir, options));
         let wal = wal.await.map_err(|error| OpenError::Raft(error.to_string()))??;
-        let host = Self(Arc::new(Host {
+        let host = Self(Opaque::new(Host {
             config,
             raft_config,
             wal,
@@ -225,8 +226,10 @@ impl RaftHost {
     }
 
     /// Stops a group if it is running. Its log is kept, so that the group can be started again.
-    pub async fn stop_group(&self, group: GroupId) {
-        self.stop_one(&mut *self.0.groups.lock().await, group).await;
+    pub fn stop_group(&self, group: GroupId) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            self.stop_one(&mut *self.0.groups.lock().await, group).await;
+        })
     }
 
     async fn stop_one(&self, groups: &mut HashMap<GroupId, Group>, group: GroupId) {
@@ -240,13 +243,15 @@ impl RaftHost {
 
     /// Stops a group if it is running, and deletes its log. The caller deletes the state machine's
     /// storage afterwards.
-    pub async fn remove_group(&self, group: GroupId) -> Result<(), OpenError> {
-        let mut groups = self.0.groups.lock().await;
-        self.stop_one(&mut groups, group).await;
-        if self.0.wal.head(group).is_none() {
-            return Ok(());
-        }
-        self.synced(|wal, done| wal.remove_group(group, done)).await
+    pub fn remove_group(&self, group: GroupId) -> BoxFuture<'_, Result<(), OpenError>> {
+        Box::pin(async move {
+            let mut groups = self.0.groups.lock().await;
+            self.stop_one(&mut groups, group).await;
+            if self.0.wal.head(group).is_none() {
+                return Ok(());
+            }
+            self.synced(|wal, done| wal.remove_group(group, done)).await
+        })
     }
 
     /// For each group that this process leads, transfers leadership to another member. Called

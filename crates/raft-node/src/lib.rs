@@ -20,6 +20,7 @@ mod errors;
 mod group;
 mod host;
 mod machine;
+mod opaque;
 mod progress;
 mod raft;
 mod status;

@@ -39,7 +39,6 @@ use std::fmt;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
-use futures_util::future::BoxFuture;
 use om_access::Identity;
 use om_api as api;
 use om_api::Om;
@@ -275,34 +274,21 @@ impl OmService {
 /// `OmService`, and measures the duration.
 macro_rules! methods {
     ($($method:ident($request:ty) -> $reply:ty, rejects $rejection:ty;)*) => {
-        // These are the signatures that `async_trait` generates. Their lifetime bounds disable the
-        // compiler's cache of which types are `Send`, so the futures are boxed in inner functions.
+        #[rpc::async_trait]
         impl Om for OmService {
-            $(fn $method<'own: 'call, 'call>(
-                &'own self,
+            $(async fn $method(
+                &self,
                 cx: CallContext,
                 request: $request,
-            ) -> BoxFuture<'call, Result<$reply, CallError<$rejection>>>
-            where
-                Self: 'call,
-            {
-                fn call(
-                    om: &OmService,
-                    cx: CallContext,
-                    request: $request,
-                ) -> BoxFuture<'_, Result<$reply, CallError<$rejection>>> {
-                    Box::pin(async move {
-                        let started = std::time::Instant::now();
-                        let outcome = match request_check::check(&cx, &request) {
-                            Ok(()) => om.$method(cx, request).await,
-                            Err(refused) => Err(CallError::NotApplied(refused)),
-                        };
-                        let label = calls::outcome_label(&outcome);
-                        om.metrics.record(stringify!($method), label, started.elapsed());
-                        outcome
-                    })
-                }
-                call(self, cx, request)
+            ) -> Result<$reply, CallError<$rejection>> {
+                let started = std::time::Instant::now();
+                let outcome = match request_check::check(&cx, &request) {
+                    Ok(()) => self.$method(cx, request).await,
+                    Err(refused) => Err(CallError::NotApplied(refused)),
+                };
+                let label = calls::outcome_label(&outcome);
+                self.metrics.record(stringify!($method), label, started.elapsed());
+                outcome
             })*
         }
     };

@@ -9,6 +9,7 @@ use std::future::Future;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use futures_util::future::BoxFuture;
 use openraft::ChangeMembers;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
@@ -104,42 +105,47 @@ impl Group {
     }
 
     /// Transfers leadership to a voter and waits until that voter is the leader.
-    pub async fn transfer_leadership(
+    pub fn transfer_leadership(
         &self,
         to: MemberId,
         deadline: Instant,
-    ) -> Result<(), MembershipError> {
-        let status = self.status();
-        if status.leader != Some(self.me()) {
-            return Err(ProposeError::NotLeader(self.leader().map(|(_, endpoint)| endpoint)).into());
-        }
-        if !status.members.iter().any(|known| known.id == to && known.voter) {
-            return Err(MembershipError::NoSuchMember(to));
-        }
-        if to == self.me() {
-            return Ok(());
-        }
-        let is_other =
-            |status: &GroupStatus| status.leader.is_some_and(|leader| leader != status.me);
-        let _handing_over = TransferGuard::begin(self);
-        loop {
-            let asked = self.0.raft.trigger().transfer_leader(to.0).await;
-            asked.map_err(|fatal| ProposeError::Stopped(fatal.to_string()))?;
-            // A member that has not synced the last entries declines the request, so send it again.
-            let ask_again = deadline.min(Instant::now() + self.0.config.timings.election.start / 2);
-            match self.await_status(ask_again, is_other).await {
-                Err(MembershipError::Propose(ProposeError::TooLate))
-                    if Instant::now() < deadline => {}
-                Err(error) => return Err(error),
-                Ok(()) => break,
+    ) -> BoxFuture<'_, Result<(), MembershipError>> {
+        Box::pin(async move {
+            let status = self.status();
+            if status.leader != Some(self.me()) {
+                return Err(
+                    ProposeError::NotLeader(self.leader().map(|(_, endpoint)| endpoint)).into()
+                );
             }
-        }
-        match self.leader() {
-            Some((leader, other)) if leader != to => {
-                Err(ProposeError::NotLeader(Some(other)).into())
+            if !status.members.iter().any(|known| known.id == to && known.voter) {
+                return Err(MembershipError::NoSuchMember(to));
             }
-            _ => Ok(()),
-        }
+            if to == self.me() {
+                return Ok(());
+            }
+            let is_other =
+                |status: &GroupStatus| status.leader.is_some_and(|leader| leader != status.me);
+            let _handing_over = TransferGuard::begin(self);
+            loop {
+                let asked = self.0.raft.trigger().transfer_leader(to.0).await;
+                asked.map_err(|fatal| ProposeError::Stopped(fatal.to_string()))?;
+                // A member that has not synced the last entries declines the request, so send it again.
+                let ask_again =
+                    deadline.min(Instant::now() + self.0.config.timings.election.start / 2);
+                match self.await_status(ask_again, is_other).await {
+                    Err(MembershipError::Propose(ProposeError::TooLate))
+                        if Instant::now() < deadline => {}
+                    Err(error) => return Err(error),
+                    Ok(()) => break,
+                }
+            }
+            match self.leader() {
+                Some((leader, other)) if leader != to => {
+                    Err(ProposeError::NotLeader(Some(other)).into())
+                }
+                _ => Ok(()),
+            }
+        })
     }
 
     /// Returns the best candidate for a leadership transfer: the responsive voter with the most
@@ -161,9 +167,14 @@ impl Group {
     /// If this member is the leader and another member can take over, transfers leadership and
     /// returns the new leader. A member does this before it stops, so that the group does not have
     /// to wait for an election timeout.
-    pub async fn hand_over(&self, deadline: Instant) -> Result<Option<MemberId>, MembershipError> {
-        let Some(to) = self.successor() else { return Ok(None) };
-        self.transfer_leadership(to, deadline).await.map(|()| Some(to))
+    pub fn hand_over(
+        &self,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<Option<MemberId>, MembershipError>> {
+        Box::pin(async move {
+            let Some(to) = self.successor() else { return Ok(None) };
+            self.transfer_leadership(to, deadline).await.map(|()| Some(to))
+        })
     }
 
     async fn await_caught_up(
