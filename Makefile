@@ -106,7 +106,7 @@ console:
 # With huge pages, the compiler needs about 4% less CPU time.
 release: export MALLOC_CONF = thp:always,metadata_thp:always
 release:
-	@test -x $(RELEASE) || echo 'The first build compiles about 230 libraries and takes 5 to 10 minutes on two cores.'
+	@test -x $(RELEASE) || echo 'The first build compiles about 210 libraries and takes 5 to 10 minutes on two cores.'
 	@$(MAKE) --no-print-directory console
 	cargo build --release --locked -p server
 

@@ -129,7 +129,7 @@ impl Group {
             loop {
                 let asked = self.0.raft.trigger().transfer_leader(to.0).await;
                 asked.map_err(|fatal| ProposeError::Stopped(fatal.to_string()))?;
-                // A member that has not synced the last entries declines the request, so send it again.
+                // A member that has not synced the last entries declines the request, so repeat it.
                 let ask_again =
                     deadline.min(Instant::now() + self.0.config.timings.election.start / 2);
                 match self.await_status(ask_again, is_other).await {
