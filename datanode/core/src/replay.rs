@@ -85,9 +85,9 @@ pub struct Tail {
 }
 
 impl Replay {
-    /// Sets the free spans of the whole file. Must be called before the first record is processed.
-    /// Blocks in free spans are skipped, because their data may never have reached the disk. If
-    /// such a block still exists, a newer copy of it follows later in the file.
+    /// Sets the free spans in the part of the file that will be read. Must be called before the
+    /// first record is processed. Blocks in free spans are skipped, because their data may be
+    /// incomplete or may be punched out. If such a block still exists, the file has another copy.
     pub fn expect_free(&mut self, mut spans: Vec<Span>) {
         spans.sort_unstable();
         for span in spans {
