@@ -257,7 +257,7 @@ mod tests {
             NodeIdentity::assemble(PrivatePkcs8KeyDer::from(key.serialize_der()), &issued)
                 .expect("is consistent");
         assert_eq!(identity.node().role, PeerRole::Gateway);
-        // Assembling has verified the chain, which fails for the certificate of a CA.
+        // `assemble` would have refused a CA certificate, so only the names remain to be checked.
         let certificate = webpki::EndEntityCert::try_from(&identity.chain()[0]).expect("parses");
         assert_eq!(certificate.valid_dns_names().count(), 0);
     }

@@ -2,7 +2,7 @@
 //!
 //! These checks visit every type inside a value, and are repeated for each `async_trait` method
 //! that holds the value. For the types of openraft, each check takes about 0.3 seconds. For the
-//! same reason, the futures that other packages await are boxed.
+//! same reason, the methods that the OM, the SCM and the datanode await return boxed futures.
 
 use std::borrow::Borrow;
 use std::ops::Deref;
