@@ -116,6 +116,7 @@ impl HostConfig {
             // Send heartbeats even if there is other traffic, because followers need them to detect
             // leader failure.
             heartbeat_min_interval: Some(0),
+            // `group/timers.rs` stops the ticks while they are not needed.
             enable_tick: true,
             enable_heartbeat: true,
             enable_elect: true,

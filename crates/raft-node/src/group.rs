@@ -31,6 +31,7 @@ mod compaction;
 mod membership;
 mod reads;
 mod succession;
+mod timers;
 
 pub(crate) type Failure = watch::Sender<Option<String>>;
 
@@ -147,6 +148,7 @@ impl Group {
         group.0.tasks.spawn_until(checks::check_received(group.clone()));
         group.0.tasks.spawn_until(reads::serve(group.clone(), waiting));
         group.0.tasks.spawn_until(succession::watch_leader(group.clone()));
+        group.0.tasks.spawn_until(timers::run(group.clone()));
         group
     }
 

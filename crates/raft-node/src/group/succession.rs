@@ -89,7 +89,7 @@ impl Group {
     }
 
     /// Resolves when no message from the leader has arrived for `timeout`.
-    async fn leader_silent(&self, timeout: Duration) {
+    pub(super) async fn leader_silent(&self, timeout: Duration) {
         loop {
             let until = self.0.contact.last_message() + timeout;
             if Instant::now() >= until {

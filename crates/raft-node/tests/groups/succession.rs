@@ -110,6 +110,27 @@ async fn a_silent_leader_is_replaced_before_the_followers_promise_expires() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_silent_leader_with_a_read_lease_is_replaced_after_the_election_timeout() {
+    let cluster = Cluster::start_with(&[1, 2, 3], |config, transport| {
+        config.lease_reads = true;
+        Arc::new(Dropping(transport))
+    })
+    .await;
+    for _ in 0..2 {
+        let old = cluster.leader().await;
+        old.set("a", "1").await;
+        // Without writes, only heartbeats keep the followers from an election.
+        let term = old.group.status().term;
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        assert_eq!(old.group.status().term, term);
+        cluster.network.isolate(&old.endpoint);
+        successor(&cluster, old.group.me()).await;
+        cluster.network.heal();
+        old.until("follows", |old| !old.group.is_leader()).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_member_that_alone_cannot_reach_the_leader_does_not_replace_it() {
     let cluster = start_with_long_timeouts(&[1, 2, 3]).await;
     let leader = cluster.leader().await;
