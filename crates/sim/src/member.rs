@@ -17,7 +17,7 @@ use types::{Endpoint, GroupId, MemberId};
 
 use crate::network::{Connector, Network};
 use crate::os::DiskId;
-use crate::planted::{Bug, refuse_unfinished_segment, with_bugs};
+use crate::planted::{refuse_unfinished_segment, with_bugs};
 use crate::process::Process;
 
 /// Service that a group replicates.
@@ -47,6 +47,7 @@ type Opened<C> = Arc<TableMachine<C>>;
 pub(crate) struct GroupOptions {
     pub(crate) members: BTreeMap<MemberId, Endpoint>,
     pub(crate) compaction: CompactionPolicy,
+    pub(crate) lease_reads: bool,
 }
 
 #[derive(Clone)]
@@ -100,7 +101,7 @@ impl<R: Role> Member<R> {
     fn host_config(&self) -> HostConfig {
         HostConfig {
             compaction: self.options.compaction.clone(),
-            lease_reads: Bug::StaleLease.is_planted(),
+            lease_reads: self.options.lease_reads,
             // Use small segments, so that each run fills many of them.
             wal: WalOptions {
                 segment_bytes: 160 << 10,

@@ -86,6 +86,34 @@ impl Bug {
         )
     }
 
+    /// Returns whether this bug can cause a violation. Other violations do not count as detections.
+    pub(crate) fn explains(self, violation: &str) -> bool {
+        let symptoms: &[&str] = match self {
+            Self::ReplyBeforeSync
+            | Self::NoFolderSync
+            | Self::IgnoredSyncError
+            | Self::EarlyPurge => &["cannot open the log", "leaving a gap", "different rows"],
+            Self::IncompleteSnapshot => &["different rows"],
+            Self::WipedMember
+            | Self::StaleLease
+            | Self::ReadWithoutQuorum
+            | Self::EarlyCondition
+            | Self::RepeatedRequest
+            | Self::RestoredLeader
+            | Self::CachedLookup => &["not linearizable"],
+            Self::UnsyncedBlock | Self::FreedSharedBlock | Self::StaleRepair => {
+                &["without three copies"]
+            }
+            Self::ForgottenDeletion => &["did not free unused blocks"],
+            Self::AbandonedJoin => &["not all members vote"],
+            Self::SkippedWhenFull => &["but its disk is intact"],
+            Self::RefusedSegment => &["a segment of the log is unfinished"],
+            Self::SkippedKey => &["a listing lacks"],
+            Self::RepeatedDelete => &["more versions than requests"],
+        };
+        symptoms.iter().any(|symptom| violation.contains(symptom))
+    }
+
     pub(crate) fn is_planted(self) -> bool {
         PLANTED.load(Ordering::Relaxed) == self as u8 + 1
     }

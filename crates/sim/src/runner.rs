@@ -220,7 +220,9 @@ pub(crate) fn mutants(run: &Run) -> ExitCode {
             let options = Options { scenario, ..run.options.clone() };
             let found = run.seeds.clone().find_map(|seed| {
                 let output = run_one(&options, seed, Some(*bug)).err()?;
-                let violation = output.lines().find(|line| line.starts_with("VIOLATION"))?;
+                let violation = output
+                    .lines()
+                    .find(|line| line.starts_with("VIOLATION") && bug.explains(line))?;
                 // If the seed also fails without the planted bug, it has not detected this bug.
                 run_one(&options, seed, None).ok()?;
                 Some((seed, violation.chars().take(150).collect::<String>()))

@@ -33,7 +33,8 @@ impl Group {
 
     /// Lets the ticks run whenever the leader is silent. Never returns.
     ///
-    /// This does not delay an election, because openraft waits for longer than an election timeout.
+    /// This does not delay an election, because openraft waits at least the minimum election
+    /// timeout.
     async fn tick_while_silent(&self) {
         let timings = &self.0.config.timings;
         let silence = timings.election.start;

@@ -12,6 +12,7 @@
 //! functions.
 
 mod allocator;
+mod code_pages;
 mod context;
 mod disk;
 mod files;
@@ -36,6 +37,7 @@ pub(crate) use timers::after;
 /// thread uses the replaced functions. The other threads stop when `main` returns.
 pub(crate) fn run<T>(seed: u64, main: impl FnOnce() -> T) -> T {
     hooks::limit_cpu_time();
+    code_pages::use_huge_pages();
     if let Err(error) = allocator::map_arena() {
         scheduler::die(&format!("reserving memory: {error}"));
     }

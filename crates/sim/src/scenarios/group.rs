@@ -31,9 +31,10 @@ pub(crate) struct GroupUnderTest {
 }
 
 /// Returns the settings of a group, which depend on the seed.
-fn options(name: &str, members: u64) -> GroupOptions {
+fn options(name: &str, members: u64, lease_reads: bool) -> GroupOptions {
     let member = |id: u64| (MemberId(id), Endpoint(format!("{name}-{id}:1")));
-    GroupOptions { members: (1..=members).map(member).collect(), compaction: compaction(300) }
+    let members = (1..=members).map(member).collect();
+    GroupOptions { members, compaction: compaction(300), lease_reads }
 }
 
 /// Returns a random policy that keeps at most `max_kept` entries for followers that are behind.
@@ -51,11 +52,12 @@ impl GroupUnderTest {
     pub(crate) fn new<R: Role>(
         name: &str,
         members: u64,
+        lease_reads: bool,
         dir: &Path,
         network: &Network,
         role: &R,
     ) -> Self {
-        let options = options(name, members);
+        let options = options(name, members, lease_reads);
         let build = |(id, endpoint): (&MemberId, &Endpoint)| {
             let dir = dir.join(format!("{name}-{}", id.0));
             let disk = os::create_disk(&dir)
@@ -119,7 +121,9 @@ async fn converge(cluster: &mut Cluster, parts: &[Arc<Mutex<Option<Running>>>], 
         // The clients do not use this key.
         let written = store.write(u64::MAX, None, Some(1)).await;
         tokio::time::sleep(Duration::from_millis(600)).await;
+        // A write that failed during a fault can end a process later.
         cluster.collect_ended();
+        cluster.machines.iter_mut().for_each(Machine::start);
         let running: Vec<Running> = parts.iter().filter_map(|part| part.lock().clone()).collect();
         let mut digests = BTreeMap::new();
         for running in &running {
