@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use runtime::{Clock, Entropy, Reconcilers, Shutdown};
 use scm_api::Scm;
 use tokio::sync::{Notify, Semaphore, watch};
-use types::{ContainerId, Replica};
+use types::{ContainerId, Replica, ReplicaId};
 
 use crate::Config;
 use crate::pipeline::Pipelines;
@@ -59,12 +59,15 @@ impl fmt::Debug for Inner {
 /// Maximum number of concurrent container copies. Each copy can saturate a disk and a network link.
 const COPIES: usize = 2;
 
+/// Transaction number of a deletion, and its replica. `None` if there was no replica.
+pub(crate) type Deleted = (u64, Option<ReplicaId>);
+
 #[derive(Debug)]
 pub(crate) struct Orders {
     pub(crate) under_way: Mutex<HashSet<String>>,
     /// Block deletions that are durable on this datanode, but have not been reported to the SCM
-    /// yet.
-    pub(crate) deleted: Mutex<BTreeSet<u64>>,
+    /// yet, each with the replica that it has changed.
+    pub(crate) deleted: Mutex<BTreeSet<Deleted>>,
     pub(crate) copies: Semaphore,
 }
 
@@ -79,15 +82,15 @@ impl Default for Orders {
 }
 
 impl Orders {
-    pub(crate) fn deleted(&self) -> Vec<u64> {
+    pub(crate) fn deleted(&self) -> Vec<Deleted> {
         self.deleted.lock().iter().copied().collect()
     }
 
     /// Removes deletions that have been reported to the SCM.
-    pub(crate) fn reported(&self, transactions: &[u64]) {
+    pub(crate) fn reported(&self, reported: &[Deleted]) {
         let mut deleted = self.deleted.lock();
-        for transaction in transactions {
-            deleted.remove(transaction);
+        for deletion in reported {
+            deleted.remove(deletion);
         }
     }
 }

@@ -52,6 +52,7 @@ fn replica(report: &ContainerReport) -> (ContainerId, Option<Replica>) {
         is_deleted,
         damaged_blocks,
         lost_blocks,
+        replica: id,
     } = *report;
     let phase = match state {
         ReplicaState::Open => ReplicaPhase::Open,
@@ -61,8 +62,16 @@ fn replica(report: &ContainerReport) -> (ContainerId, Option<Replica>) {
     };
     // Earlier releases do not count the blocks that an unhealthy replica may lack.
     let missing_blocks = missing_blocks.max(u64::from(state == ReplicaState::Unhealthy));
-    let replica =
-        Replica { phase, commit_index, blocks, used, missing_blocks, damaged_blocks, lost_blocks };
+    let replica = Replica {
+        id,
+        phase,
+        commit_index,
+        blocks,
+        used,
+        missing_blocks,
+        damaged_blocks,
+        lost_blocks,
+    };
     (container, (!is_deleted).then_some(replica))
 }
 

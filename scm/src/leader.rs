@@ -21,7 +21,7 @@ use scm_core::plan::safe_mode::SafeModeCondition;
 use scm_core::plan::token_keys::KeyAges;
 use scm_core::rows::TokenKeyRow;
 use tokio::sync::watch;
-use types::{DatanodeId, Endpoint, Timestamp};
+use types::{DatanodeId, Endpoint, ReplicaId, Timestamp};
 
 use crate::uptime::Uptime;
 
@@ -37,7 +37,7 @@ pub(crate) struct LeaderState {
     /// Retained deletion at which the next review starts.
     pub(crate) retained_cursor: u64,
     /// Deletions that datanodes have acknowledged, but that are not marked as done in the rows yet.
-    pub(crate) acknowledged: BTreeMap<DatanodeId, BTreeSet<u64>>,
+    pub(crate) acknowledged: BTreeMap<(DatanodeId, Option<ReplicaId>), BTreeSet<u64>>,
     pub(crate) safe_mode: SafeMode,
     pub(crate) last_heartbeats: BTreeMap<DatanodeId, LastHeartbeat>,
     pub(crate) leases: u64,

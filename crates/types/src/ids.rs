@@ -36,6 +36,9 @@ ids! {
     PipelineId(u64) = "pipeline-";
     /// Identifies a datanode. The SCM assigns the ID at registration and never reuses it.
     DatanodeId(u64) = "datanode-";
+    /// Identifies one replica of a container. The ID changes whenever deleted blocks may have
+    /// returned, for example in a new copy on the same datanode.
+    ReplicaId(u64) = "replica-";
     /// Identifies a member of a Raft group. A member that has lost its log rejoins under a new ID.
     MemberId(u64) = "member-";
     /// Identifies one of the Raft groups in a process.

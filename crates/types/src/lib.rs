@@ -31,7 +31,7 @@ pub use condition::Precondition;
 pub use iam::{IamError, IamErrorCode, IamValue};
 pub use ids::{
     BucketId, ClusterId, ContainerId, DatanodeId, GroupId, LogIndex, MemberId, ObjectId,
-    PartNumber, PipelineId, RequestId, UploadId, VersionId,
+    PartNumber, PipelineId, ReplicaId, RequestId, UploadId, VersionId,
 };
 pub use lock::{
     BucketLock, Bypass, DefaultRetention, ObjectLock, Retention, RetentionMode, RetentionPeriod,

@@ -12,7 +12,7 @@
 
 use minicbor::{Decode, Encode};
 use tables::StorageFault;
-use types::{ContainerId, DatanodeId, Endpoint, GroupId, MemberId, PipelineId};
+use types::{ContainerId, DatanodeId, Endpoint, GroupId, MemberId, PipelineId, ReplicaId};
 
 use crate::record::{Body, CommitBody, ContainerState, MissingBody, Salt, StateBody};
 use crate::space::Span;
@@ -190,6 +190,10 @@ pub struct ContainerRow {
     #[n(12)]
     #[cbor(skip_if = "Vec::is_empty")]
     pub pending_holes: Vec<Span>,
+    /// Number of blocks that were added from other replicas while `lacks_blocks` was set. `None`
+    /// means zero.
+    #[n(13)]
+    pub relearned_blocks: Option<u64>,
 }
 
 impl ContainerRow {
@@ -208,7 +212,18 @@ impl ContainerRow {
             lacks_blocks: false,
             expected_blocks: None,
             pending_holes: Vec::new(),
+            relearned_blocks: None,
         }
+    }
+
+    /// Returns the id under which the SCM records this replica's deletions. It contains only half
+    /// of the salt.
+    ///
+    /// A closed replica keeps no tombstones, so deleted blocks can return when it is compared with
+    /// another one. The id changes then, and the SCM repeats its deletions.
+    pub fn replica_id(&self) -> ReplicaId {
+        let random = u128::from_le_bytes(self.salt) as u64;
+        ReplicaId(random.wrapping_add(self.relearned_blocks.unwrap_or(0)))
     }
 
     /// Returns how many committed blocks have no row in the index. If some may be missing but their

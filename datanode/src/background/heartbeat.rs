@@ -178,6 +178,7 @@ impl HeartbeatLoop {
             is_deleted: true,
             damaged_blocks: 0,
             lost_blocks: 0,
+            replica: None,
         };
         let containers = report
             .changed
@@ -194,7 +195,11 @@ impl HeartbeatLoop {
             pipelines: datanode.pipelines.reports(),
             containers,
             is_full_report: report.is_full,
-            deleted: deleted.clone(),
+            deleted: deleted.iter().map(|(transaction, _)| *transaction).collect(),
+            deleted_from: deleted
+                .iter()
+                .filter_map(|(transaction, replica)| Some((*transaction, (*replica)?)))
+                .collect(),
             clock_ahead_ms: datanode.clock.ahead_ms(),
         };
         let answer = datanode.scm.heartbeat(self.cx(), heartbeat).await;
@@ -296,6 +301,7 @@ fn held(datanode: &Inner) -> BTreeMap<ContainerId, ContainerReport> {
                 // the scrubber has found the container intact.
                 damaged_blocks: row.damaged.max(u64::from(row.is_damaged)),
                 lost_blocks: container.lost(),
+                replica: Some(row.replica_id()),
             };
             (container.id, report)
         })

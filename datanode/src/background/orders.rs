@@ -100,11 +100,11 @@ async fn carry_out(datanode: &Arc<Inner>, order: Order) -> Result<bool, String> 
         }
         Order::DeleteBlocks { transaction, blocks } => {
             let deleting = Arc::clone(datanode);
-            blocking(move || {
+            let replica = blocking(move || {
                 ops::delete::run(&deleting, &blocks).map_err(|error| error.to_string())
             })
             .await?;
-            datanode.orders.deleted.lock().insert(transaction);
+            datanode.orders.deleted.lock().insert((transaction, replica));
             Ok(true)
         }
         Order::ReportInFull => {
@@ -161,8 +161,8 @@ async fn close(
     Ok(true)
 }
 
-async fn blocking(
-    work: impl FnOnce() -> Result<(), String> + Send + 'static,
-) -> Result<(), String> {
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, String> + Send + 'static,
+) -> Result<T, String> {
     tokio::task::spawn_blocking(work).await.unwrap_or_else(|error| Err(error.to_string()))
 }

@@ -400,6 +400,11 @@ impl Container {
             if written.is_none() {
                 lock.free(before.iter().flat_map(|row| row.extents.iter().map(Extent::span)));
             }
+            let mut live = self.live.lock();
+            if live.row.lacks_blocks {
+                *live.row.relearned_blocks.get_or_insert(0) += 1;
+            }
+            drop(live);
             lock.set(local, before, Some(after));
         }
         Ok(())

@@ -215,6 +215,24 @@ async fn a_deleted_block_does_not_come_back_with_the_log() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_deletion_is_acknowledged_with_the_id_that_the_replica_keeps_after_a_restart() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let world = World::new();
+    let node = world.start("dn1", dir.path()).await;
+    world.pipeline(&[&node]).await;
+    delete(&node, 1, [1]).await;
+    assert_eq!(world.scm.deleted_from(1), None, "there is no replica yet");
+    write(&world.client(), &[&node], 2, &content(2, 5000)).await.expect("written");
+    until("the replica is reported", async || world.scm.report(node.id, CONTAINER).is_some()).await;
+    let reported = world.scm.report(node.id, CONTAINER).and_then(|report| report.replica);
+    node.stop().await;
+    let node = world.start("dn1", dir.path()).await;
+    delete(&node, 2, [2]).await;
+    assert!(reported.is_some() && world.scm.deleted_from(2) == reported);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_closed_container_refuses_new_blocks_and_keeps_its_own() {
     let dir = tempfile::tempdir().expect("a directory");
     let world = World::new();

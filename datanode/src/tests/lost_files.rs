@@ -71,6 +71,36 @@ async fn an_open_replica_whose_file_is_gone_gets_its_blocks_from_the_others() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_replica_that_gets_a_deleted_block_back_has_a_new_id() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let world = World::new();
+    let [first, second, third] = three_with_blocks(&world, &dir, 5000).await;
+    close(&[&first, &second, &third]).await;
+    world.scm.order(first.id, Order::DeleteBlocks { transaction: 1, blocks: vec![block(1)] });
+    until("the block is deleted", async || world.scm.has_deleted(1)).await;
+    let (home, file) = (first.dir.clone(), first.data_file());
+    first.stop().await;
+    fs::remove_file(file).expect("there");
+    // An index that is rebuilt from the replacement file lacks all blocks.
+    world.start("dn1", &home).await.stop().await;
+    rebuild_index(&home.join("disk")).expect("rebuilt");
+    let first = world.start("dn1", &home).await;
+    let sources = vec![second.replica()];
+    world.scm.repeat(first.id, Order::ReplicateContainer { container: CONTAINER, sources });
+    until_whole(&first, ReplicaState::Closed, &[(0, 5000), (1, 5000), (2, 5000)]).await;
+    let id = world.scm.report(first.id, CONTAINER).and_then(|report| report.replica);
+    assert_ne!(id, world.scm.deleted_from(1));
+    first.stop().await;
+    let first = world.start("dn1", &home).await;
+    let container = first.datanode.inner().store.get(CONTAINER).expect("there");
+    assert_eq!(Some(container.row().replica_id()), id, "the new id is durable");
+    drop(container);
+    for node in [first, second, third] {
+        node.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_only_replica_is_reported_without_its_file_and_used_again_when_the_file_is_back() {
     let dir = tempfile::tempdir().expect("a directory");
     let world = World::new();

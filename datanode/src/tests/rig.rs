@@ -72,6 +72,7 @@ struct ScmState {
     pipelines: BTreeMap<DatanodeId, Vec<PipelineReport>>,
     disks: BTreeMap<DatanodeId, Vec<DiskReport>>,
     deleted: Vec<u64>,
+    deleted_from: BTreeMap<u64, types::ReplicaId>,
 }
 
 pub(super) fn key() -> TokenKey {
@@ -117,6 +118,10 @@ impl TestScm {
 
     pub(super) fn pipelines(&self, datanode: DatanodeId) -> Vec<PipelineReport> {
         self.0.lock().pipelines.get(&datanode).cloned().unwrap_or_default()
+    }
+
+    pub(super) fn deleted_from(&self, transaction: u64) -> Option<types::ReplicaId> {
+        self.0.lock().deleted_from.get(&transaction).copied()
     }
 
     pub(super) fn has_deleted(&self, transaction: u64) -> bool {
@@ -166,6 +171,7 @@ impl Scm for TestScm {
         state.pipelines.insert(heartbeat.id, heartbeat.pipelines);
         state.disks.insert(heartbeat.id, heartbeat.disks);
         state.deleted.extend(heartbeat.deleted);
+        state.deleted_from.extend(heartbeat.deleted_from);
         *state.heartbeats.entry(heartbeat.id).or_default() += 1;
         let mut orders = state.orders.remove(&heartbeat.id).unwrap_or_default();
         orders.extend(state.repeated_orders.get(&heartbeat.id).into_iter().flatten().cloned());

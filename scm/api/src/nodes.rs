@@ -1,7 +1,7 @@
 //! Datanode operations: registration, heartbeats, and the commands in heartbeat replies.
 
 use minicbor::{Decode, Encode};
-use types::{BlockId, ContainerId, DatanodeId, Endpoint, MemberId, PipelineId, Replica};
+use types::{BlockId, ContainerId, DatanodeId, Endpoint, MemberId, PipelineId, Replica, ReplicaId};
 
 use crate::token::TokenKeys;
 
@@ -95,6 +95,10 @@ pub struct Heartbeat {
     #[n(7)]
     #[cbor(default)]
     pub clock_ahead_ms: i64,
+    /// Replica from which each deletion in `deleted` removed its blocks, if there was one.
+    #[n(8)]
+    #[cbor(default)]
+    pub deleted_from: Vec<(u64, ReplicaId)>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
@@ -160,6 +164,10 @@ pub struct ContainerReport {
     #[n(8)]
     #[cbor(default)]
     pub lost_blocks: u64,
+    /// Id under which the replica acknowledges deletions. `None` if the replica is deleted, or the
+    /// datanode runs an earlier release.
+    #[n(9)]
+    pub replica: Option<ReplicaId>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]

@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use types::{ContainerId, DatanodeId, Millis, PipelineId};
+use types::{ContainerId, DatanodeId, Millis, PipelineId, ReplicaId};
 
 use crate::rows::{DatanodeRow, DecommissionPhase, superseded};
 
@@ -43,6 +43,8 @@ pub enum ReplicaPhase {
 /// A replica, as reported by its datanode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Replica {
+    /// Id under which the replica acknowledges deletions. `None` for an earlier release.
+    pub id: Option<ReplicaId>,
     pub phase: ReplicaPhase,
     pub commit_index: u64,
     pub blocks: u64,

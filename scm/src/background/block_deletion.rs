@@ -72,16 +72,24 @@ impl BlockDeletion {
             return Ok(0);
         }
         let count = taken.values().map(std::collections::BTreeSet::len).sum();
-        let acknowledgements = taken
+        let acknowledgements: Vec<_> = taken
             .into_iter()
-            .map(|(datanode, transactions)| Acknowledgement {
+            .map(|((datanode, replica), transactions)| Acknowledgement {
                 datanode,
+                replica,
                 transactions: transactions.into_iter().collect(),
             })
             .collect();
         // If this fails, these acknowledgements are lost. The commands are repeated, so the
         // datanodes acknowledge them again.
-        self.0.log().carry_out(AcknowledgeDeletions { acknowledgements }).await?;
+        let change = AcknowledgeDeletions { acknowledgements: acknowledgements.clone() };
+        self.0.log().carry_out(change).await?;
+        // Forget the commands only now. Otherwise, a plan would send them again.
+        self.0.leader().with(|state| {
+            for Acknowledgement { datanode, transactions, .. } in &acknowledgements {
+                state.deleting.acknowledged(*datanode, transactions);
+            }
+        })?;
         Ok(count)
     }
 

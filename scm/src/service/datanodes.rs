@@ -1,5 +1,7 @@
 //! Calls from datanodes: registration and heartbeats.
 
+use std::collections::BTreeMap;
+
 use rpc::{CallContext, CallError, NotApplied, Peer};
 use scm_api::{
     DatanodeRegistered, Heartbeat, HeartbeatRejected, HeartbeatReply, Order, PipelineMember,
@@ -178,9 +180,10 @@ fn answer(
         HeartbeatOutcome::OtherProcess => return Err(not_registered),
         HeartbeatOutcome::Accepted { has_news, is_partial } => (has_news, is_partial),
     };
-    state.deleting.acknowledged(id, &heartbeat.deleted);
-    if !heartbeat.deleted.is_empty() {
-        state.acknowledged.entry(id).or_default().extend(&heartbeat.deleted);
+    let replicas: BTreeMap<_, _> = heartbeat.deleted_from.iter().copied().collect();
+    for transaction in &heartbeat.deleted {
+        let replica = replicas.get(transaction).copied();
+        state.acknowledged.entry((id, replica)).or_default().insert(*transaction);
     }
     let keys = all::<TokenKeyRow>(tables)?;
     let last_heartbeats = state.last_heartbeats.entry(id).or_default();

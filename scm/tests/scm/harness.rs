@@ -356,6 +356,7 @@ impl FakeDatanode {
             is_full_report: self.must_report_in_full,
             deleted: self.deleted.clone(),
             clock_ahead_ms: 0,
+            deleted_from: Vec::new(),
         }
     }
 
@@ -445,5 +446,6 @@ fn report(container: ContainerId, replica: &FakeReplica, is_deleted: bool) -> Co
         is_deleted,
         damaged_blocks,
         lost_blocks,
+        replica: None,
     }
 }

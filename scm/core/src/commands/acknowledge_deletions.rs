@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 use tables::{StorageFault, WriteTables};
-use types::DatanodeId;
+use types::{DatanodeId, ReplicaId};
 
 use super::Change;
 use crate::rows::{DeletionRow, get, put};
@@ -20,21 +20,31 @@ pub struct Acknowledgement {
     pub datanode: DatanodeId,
     #[n(1)]
     pub transactions: Vec<u64>,
+    /// Replica from which the blocks were removed. `None` if the datanode had no replica, or runs
+    /// an earlier release.
+    #[n(2)]
+    pub replica: Option<ReplicaId>,
 }
 
 impl Change for AcknowledgeDeletions {
     type Outcome = ();
 
     fn apply(self, tables: &mut dyn WriteTables) -> Result<(), StorageFault> {
-        for Acknowledgement { datanode, transactions } in self.acknowledgements {
+        for Acknowledgement { datanode, transactions, replica } in self.acknowledgements {
             for transaction in transactions {
                 let Some(mut row) = get::<DeletionRow>(tables, transaction)? else {
                     continue;
                 };
+                if row.is_done(datanode, replica) {
+                    continue;
+                }
                 if !row.done.contains(&datanode) {
                     row.done.push(datanode);
-                    put(tables, transaction, &row);
                 }
+                if let Some(replica) = replica {
+                    row.done_replicas.get_or_insert_default().push(replica);
+                }
+                put(tables, transaction, &row);
             }
         }
         Ok(())

@@ -41,7 +41,7 @@ impl Change for DeleteBlocks {
                 blocks.into_iter().filter(|local| (1..row.next_local).contains(local)).collect();
             for blocks in blocks.chunks(BLOCKS_PER_DELETION) {
                 taken += blocks.len() as u64;
-                let deletion = DeletionRow { container, blocks: blocks.to_vec(), done: Vec::new() };
+                let deletion = DeletionRow::new(container, blocks.to_vec());
                 insert(tables, counters.next_deletion(), &deletion)?;
             }
         }

@@ -47,6 +47,7 @@ mod tests {
         let by = |datanode| Acknowledgement {
             datanode: DatanodeId(datanode),
             transactions: vec![1, 99],
+            replica: None,
         };
         let acknowledgements = vec![by(2), by(1), by(2)];
         AcknowledgeDeletions { acknowledgements }.apply(&mut tables).expect("applies");

@@ -32,7 +32,8 @@ impl Change for ReleaseDeletions {
             let Some(retained) = get::<RetainedDeletionRow>(tables, transaction)? else { continue };
             delete::<RetainedDeletionRow>(tables, transaction);
             // All replicas delete again, because any of them may have been replaced by a copy.
-            put(tables, transaction, &DeletionRow { done: Vec::new(), ..retained.deletion });
+            let DeletionRow { container, blocks, .. } = retained.deletion;
+            put(tables, transaction, &DeletionRow::new(container, blocks));
         }
         for transaction in self.forget {
             delete::<RetainedDeletionRow>(tables, transaction);

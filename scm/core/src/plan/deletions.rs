@@ -152,11 +152,11 @@ fn plan_one(
     let mut holders = 0;
     let mut owing = 0;
     // Include damaged replicas, because they still contain the blocks.
-    for (datanode, _) in
+    for (datanode, replica) in
         view.replicas(row.container).filter(|(datanode, _)| !nodes.is_dead(*datanode))
     {
         holders += 1;
-        if row.done.contains(&datanode) {
+        if row.is_done(datanode, replica.id) {
             continue;
         }
         owing += 1;
@@ -241,6 +241,22 @@ mod tests {
         assert_eq!(after.finished, [0u64; 0], "the replacement replica still has the block");
         assert_eq!(orders(&mut deleting, 4), [1]);
         world.acknowledge(1, &[4]);
+        assert_eq!(plan(&world, &mut deleting).finished, [1]);
+    }
+
+    #[test]
+    fn an_acknowledgement_does_not_cover_a_later_copy_on_the_same_datanode() {
+        let mut world = World::with_datanodes(3);
+        let pipeline = world.open_pipeline([1, 2, 3]);
+        let container = world.closed_container(pipeline, 7);
+        world.delete_block(container, 1);
+        world.acknowledge(1, &[1, 2]);
+        world.copy_again(1, container);
+        world.acknowledge(1, &[3]);
+        let mut deleting = PendingDeletions::default();
+        assert_eq!(plan(&world, &mut deleting).finished, [0u64; 0]);
+        assert_eq!(orders(&mut deleting, 1), [1]);
+        world.acknowledge(1, &[1]);
         assert_eq!(plan(&world, &mut deleting).finished, [1]);
     }
 

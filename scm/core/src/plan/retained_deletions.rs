@@ -72,8 +72,8 @@ pub fn plan_retained(
     for (transaction, RetainedDeletionRow { deletion, until }) in rows {
         let container = get::<ContainerRow>(tables, deletion.container)?;
         let exists = container.is_some_and(|row| row.phase != ContainerPhase::Deleted);
-        let is_missed = review.view.replicas(deletion.container).any(|(datanode, _)| {
-            !review.nodes.is_dead(datanode) && !deletion.done.contains(&datanode)
+        let is_missed = review.view.replicas(deletion.container).any(|(datanode, replica)| {
+            !review.nodes.is_dead(datanode) && !deletion.is_done(datanode, replica.id)
         });
         let finished = until - RETENTION;
         let is_done_everywhere = review.visibility == Visibility::Complete
@@ -148,6 +148,14 @@ mod tests {
     fn a_deletion_is_repeated_for_a_new_copy() {
         let (mut world, container) = with_missed_deletions();
         world.hold(5, container, ReplicaPhase::Closed, 7);
+        assert_eq!(plan(&world).repeat, [1, 2]);
+    }
+
+    #[test]
+    fn a_deletion_is_repeated_for_a_new_copy_on_a_datanode_that_had_acknowledged_it() {
+        let (mut world, container) = with_missed_deletions();
+        assert!(plan(&world).is_empty());
+        world.copy_again(4, container);
         assert_eq!(plan(&world).repeat, [1, 2]);
     }
 

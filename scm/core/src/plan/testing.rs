@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tables::MemoryTables;
-use types::{BlockId, ContainerId, DatanodeId, Millis, PipelineId, Replication};
+use types::{BlockId, ContainerId, DatanodeId, Millis, PipelineId, ReplicaId, Replication};
 
 use crate::cluster_view::{
     ClusterView, HealthPolicy, HeartbeatReport, Nodes, Replica, ReplicaPhase, Scope, Service, Space,
@@ -38,6 +38,7 @@ struct ReportedState {
 
 fn replica(phase: ReplicaPhase, commit_index: u64) -> Replica {
     Replica {
+        id: Some(ReplicaId(0)),
         phase,
         commit_index,
         blocks: 1,
@@ -329,6 +330,13 @@ impl World {
         self.set(datanode, container, Replica { lost_blocks: known.incomplete_blocks(), ..known });
     }
 
+    /// Replaces a replica by a new copy, without a report in between.
+    pub(crate) fn copy_again(&mut self, datanode: u64, container: ContainerId) {
+        let known = *self.view.replica(container, DatanodeId(datanode)).expect("held");
+        let id = known.id.map(|id| ReplicaId(id.0 + 1));
+        self.set(datanode, container, Replica { id, ..known });
+    }
+
     pub(crate) fn lose(&mut self, datanode: u64, container: ContainerId) {
         self.state(datanode).replicas.remove(&container);
         self.send_heartbeat(DatanodeId(datanode), Scope::Everything);
@@ -355,9 +363,12 @@ impl World {
     }
 
     pub(crate) fn acknowledge(&mut self, transaction: u64, datanodes: &[u64]) {
+        let row = crate::rows::get::<crate::rows::DeletionRow>(&self.tables, transaction);
+        let container = row.expect("reads").expect("a pending deletion").container;
         let by = |id: &u64| Acknowledgement {
             datanode: DatanodeId(*id),
             transactions: vec![transaction],
+            replica: self.view.replica(container, DatanodeId(*id)).and_then(|replica| replica.id),
         };
         let acknowledgements = datanodes.iter().map(by).collect();
         AcknowledgeDeletions { acknowledgements }.apply(&mut self.tables).expect("applies");

@@ -3,7 +3,7 @@
 
 use minicbor::{Decode, Encode};
 use tables::Table;
-use types::{ContainerId, DatanodeId, Timestamp};
+use types::{ContainerId, DatanodeId, ReplicaId, Timestamp};
 
 use super::{DELETIONS, RETAINED_DELETIONS, Row};
 
@@ -15,10 +15,29 @@ pub struct DeletionRow {
     /// Local ids of the blocks.
     #[n(1)]
     pub blocks: Vec<u64>,
-    /// Datanodes whose replica no longer holds the blocks. Every other datanode with a replica must
-    /// still delete them, including one that received a copy later.
+    /// Datanodes that have acknowledged the deletion.
     #[n(2)]
     pub done: Vec<DatanodeId>,
+    /// Replicas from which these datanodes have removed the blocks. `None` means an empty list.
+    #[n(3)]
+    pub done_replicas: Option<Vec<ReplicaId>>,
+}
+
+impl DeletionRow {
+    /// Returns a deletion that no datanode has acknowledged yet.
+    pub fn new(container: ContainerId, blocks: Vec<u64>) -> Self {
+        Self { container, blocks, done: Vec::new(), done_replicas: None }
+    }
+
+    /// Returns whether a datanode's replica no longer holds the blocks.
+    ///
+    /// An acknowledgement covers only the replica that the datanode had at the time. A later copy
+    /// may come from a replica that still had the blocks. If `replica` is `None`, any
+    /// acknowledgement of the datanode counts.
+    pub fn is_done(&self, datanode: DatanodeId, replica: Option<ReplicaId>) -> bool {
+        let is_listed = |replica| self.done_replicas.iter().flatten().any(|done| *done == replica);
+        self.done.contains(&datanode) && replica.is_none_or(is_listed)
+    }
 }
 
 impl Row for DeletionRow {

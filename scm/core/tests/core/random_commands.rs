@@ -259,7 +259,11 @@ impl Run {
                 let datanode = self.some_datanode();
                 let transactions = vec![self.some_deletion(), self.some_deletion()];
                 self.propose(AcknowledgeDeletions {
-                    acknowledgements: vec![Acknowledgement { datanode, transactions }],
+                    acknowledgements: vec![Acknowledgement {
+                        datanode,
+                        transactions,
+                        replica: None,
+                    }],
                 });
             }
             _ => {

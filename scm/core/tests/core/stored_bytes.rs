@@ -56,7 +56,11 @@ fn commands() -> Vec<Command> {
         AddTokenKey { after: Some(1), key, now: Timestamp(2), drop: None }.into(),
         DeleteBlocks { blocks: vec![BlockId { container, local: 3 }] }.into(),
         AcknowledgeDeletions {
-            acknowledgements: vec![Acknowledgement { datanode, transactions: vec![1, 2] }],
+            acknowledgements: vec![Acknowledgement {
+                datanode,
+                transactions: vec![1, 2],
+                replica: None,
+            }],
         }
         .into(),
         FinishDeletions { transactions: vec![1] }.into(),
@@ -102,7 +106,9 @@ fn rows() -> Vec<(&'static str, Vec<u8>)> {
         sequence: Some(7),
     };
     let deletion =
-        DeletionRow { container: ContainerId(5), blocks: vec![1, 300], done: vec![DatanodeId(2)] };
+        DeletionRow { done: vec![DatanodeId(2)], ..DeletionRow::new(ContainerId(5), vec![1, 300]) };
+    let with_replicas =
+        DeletionRow { done_replicas: Some(vec![types::ReplicaId(7)]), ..deletion.clone() };
     vec![
         (
             "cluster",
@@ -119,6 +125,7 @@ fn rows() -> Vec<(&'static str, Vec<u8>)> {
         ("container", encode(&container)),
         ("deletion", encode(&deletion)),
         ("retained-deletion", encode(&RetainedDeletionRow { deletion, until: Timestamp(9) })),
+        ("deletion-with-replicas", encode(&with_replicas)),
     ]
 }
 

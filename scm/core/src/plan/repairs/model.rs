@@ -84,6 +84,7 @@ impl Model {
         };
         let damaged_blocks = blocks.iter().filter(|is_good| !**is_good).count() as u64;
         let replica = Replica {
+            id: None,
             phase: ReplicaPhase::Closed,
             commit_index: 7,
             blocks: BLOCKS as u64,
