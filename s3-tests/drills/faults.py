@@ -79,7 +79,8 @@ class Drill:
         return lambda: message.encode() in log.read_bytes()[start:]
 
     def has_wrong_clock(self):
-        return any("clock" in problem for problem in self.cluster.admin("status")["problems"])
+        problems = self.cluster.admin("status")["problems"]
+        return any(problem.startswith("the clock ") for problem in problems)
 
 
 def jump_clock(drill, role, seconds):
