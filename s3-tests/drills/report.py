@@ -122,18 +122,19 @@ def simulations(sim, entries, previous=""):
             "### A power cut before each kind of step", sim.get("crash-points"), slice(-12, None)
         ),
         output("### Comparison with models", sim.get("models"), slice(-12, None)),
-        output("### Planted bugs", sim.get("mutants"), slice(None)),
+        output("### Planted bugs, of which one may stay hidden", sim.get("mutants"), slice(None)),
     ]
 
 
 def findings(entries):
     introduction = paragraph(
-        """To repeat a violation, run its commands in a clone of the repository. They build the
-        simulation from a commit that has the bug, which takes about seven minutes on two cores. The
-        simulation then prints a line that begins with `VIOLATION`, and exits with status 1. Later
-        violations in the output can follow from the first one. To clean up, run `git worktree remove`
-        with the new directory. In findings 1 to 11, the events can also depend on the program's path
-        and on the machine. Later builds have no such dependency."""
+        """To repeat a violation, run its commands in a clone of the repository. They build a commit
+        that has the bug, which takes 10 to 15 minutes on two cores. Most of them then run the
+        simulation, which prints a line that begins with `VIOLATION` and exits with status 1. Later
+        violations in the output can follow from the first one. The other findings name the test
+        that fails. To clean up, run `git worktree remove` with the new directory. In findings 1 to
+        11, the events can also depend on the program's path and on the machine. Later builds have
+        no such dependency."""
     )
     parts = ["## Violations found and fixed since the last release"]
     parts.append(introduction if entries else "None.")
