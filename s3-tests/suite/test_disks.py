@@ -49,6 +49,7 @@ def refused(server):
     server.start()
     assert server.wait(30) != 0
     assert "panicked" not in server.log_tail(200)
+    assert server.log_tail(1).startswith("trioxide: "), "the reason must be the last line"
     return server.log_tail(3)
 
 

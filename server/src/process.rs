@@ -21,8 +21,34 @@ pub(crate) struct Parts {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) entropy: Arc<dyn Entropy>,
     pub(crate) metrics: Metrics,
+    /// Clone of `stages.clients`.
     pub(crate) shutdown: Shutdown,
+    pub(crate) stages: Stages,
     pub(crate) faults: Faults,
+}
+
+/// Stages of a graceful shutdown: first the client-facing listeners, then the roles behind them,
+/// then the write-ahead log.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Stages {
+    pub(crate) clients: Shutdown,
+    pub(crate) roles: Shutdown,
+    pub(crate) log: Shutdown,
+}
+
+impl Stages {
+    /// Stops one stage after the other. Returns at once if an earlier call has done that.
+    pub(crate) async fn stop(&self) {
+        if self.log.has_started() {
+            return;
+        }
+        for stage in [&self.clients, &self.roles, &self.log] {
+            stage.start();
+            if !stage.drained(DRAIN).await {
+                warn!("timed out waiting for tasks to finish, shutting down anyway");
+            }
+        }
+    }
 }
 
 /// Reports the first fatal fault: a failed log sync or corrupt tables.
@@ -48,8 +74,8 @@ impl Faults {
 
 pub(crate) type Failed = Box<dyn Error + Send + Sync>;
 
-/// Grace period for requests in flight after a shutdown has been requested.
-const DRAIN: Duration = Duration::from_secs(20);
+/// Grace period for in-flight requests at each shutdown stage.
+const DRAIN: Duration = Duration::from_secs(15);
 
 /// Runs `work` until it fails or the process is asked to stop.
 pub(crate) fn run<F, Fut>(config: Config, work: F) -> ExitCode
@@ -70,15 +96,16 @@ where
     };
     config.log_notices();
     block_on(async move {
+        let stages = Stages::default();
         let parts = Parts {
             clock: Arc::new(SystemClock),
             entropy: Arc::new(SystemEntropy),
             metrics,
-            shutdown: Shutdown::default(),
+            shutdown: stages.clients.clone(),
+            stages: stages.clone(),
             faults: Faults(watch::Sender::new(None)),
         };
-        let (shutdown, faults) = (parts.shutdown.clone(), parts.faults.clone());
-        let stopper = shutdown.clone();
+        let (stopper, faults) = (parts.shutdown.clone(), parts.faults.clone());
         tokio::spawn(async move {
             runtime::wait_for_signal(&[SignalKind::terminate(), SignalKind::interrupt()]).await;
             info!("stopping");
@@ -92,10 +119,9 @@ where
             }
             fault = faults.first() => return end_at_once(&fault),
         };
-        shutdown.start();
-        if !shutdown.drained(DRAIN).await {
-            warn!("timed out waiting for tasks to finish, shutting down anyway");
-        }
+        // After a failed start, the roles that did start are still running. Stop them first, so
+        // that the reason for the failure is the last thing in the log.
+        stages.stop().await;
         match outcome {
             Ok(()) => {
                 info!("stopped");

@@ -21,7 +21,7 @@ use tracing::info;
 use types::{Endpoint, GroupId, MemberId, RaftRole, Replication};
 
 use crate::admin::{self, Admin, MemberClients, Operations, Readiness, S3Hosts};
-use crate::cluster::compose::{self, OM_GROUP, SCM_GROUP, Stages};
+use crate::cluster::compose::{self, OM_GROUP, SCM_GROUP};
 use crate::cluster::group_metrics;
 use crate::cluster::services::{OwnServices, reachable_host, service};
 use crate::data_folder::DataFolder;
@@ -59,9 +59,8 @@ pub(crate) async fn run(config: Config, parts: Parts) -> Result<(), Failed> {
     let console_at = console::address(console.as_ref())?;
     let ready = Arc::new(Readiness::default());
 
-    let Parts { clock, entropy, metrics, shutdown, faults } = parts;
+    let Parts { clock, entropy, metrics, shutdown, stages, faults } = parts;
     let seal = folder.seal_key(entropy.as_ref())?;
-    let stages = Stages::new(shutdown.clone());
     let roles = stages.roles.clone();
     let log = compose::host_config(&config, &memory, data, PeerRole::Om);
     let host = RaftHost::open(log, Arc::new(NoPeers), stages.log.clone()).await?;

@@ -16,7 +16,7 @@ use om_api::Om;
 use pki::{JoinToken, PeerRole};
 use raft_node::{Group, HostConfig, TableMachine};
 use rpc::{CallContext, CallError};
-use runtime::{Entropy, Shutdown};
+use runtime::Entropy;
 use server_config::{AccessLogNames, BucketLayout, ClassReplication, Config, NotificationSection};
 use sha2::Sha256;
 use tokio::net::TcpListener;
@@ -35,9 +35,6 @@ pub(crate) const SCM_GROUP: GroupId = GroupId((1 << 62) + 1);
 
 /// Port on which Ozone's clients expect a datanode.
 const OZONE_DATA: u16 = 9859;
-
-/// Grace period for in-flight requests at each shutdown stage.
-pub(crate) const DRAIN: Duration = Duration::from_secs(15);
 
 pub(crate) fn host_config(
     config: &Config,
@@ -488,30 +485,6 @@ pub(crate) async fn watch_readiness(
         let answer = om.list_buckets(context(entropy.as_ref()), buckets).await;
         ready.set(matches!(answer, Ok(_) | Err(CallError::Rejected(_))));
         tokio::time::sleep(WATCH_EVERY).await;
-    }
-}
-
-/// Stages of a graceful shutdown: first the client-facing listeners, then the roles behind them,
-/// then the write-ahead log.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Stages {
-    pub(crate) clients: Shutdown,
-    pub(crate) roles: Shutdown,
-    pub(crate) log: Shutdown,
-}
-
-impl Stages {
-    pub(crate) fn new(clients: Shutdown) -> Self {
-        Self { clients, ..Self::default() }
-    }
-
-    pub(crate) async fn stop(&self) {
-        for stage in [&self.clients, &self.roles, &self.log] {
-            stage.start();
-            if !stage.drained(DRAIN).await {
-                tracing::warn!("timed out waiting for tasks to finish, shutting down anyway");
-            }
-        }
     }
 }
 

@@ -17,7 +17,7 @@ use tracing::info;
 use types::{Endpoint, Replication};
 
 use super::clocks::{ClocksServer, ClusterClock};
-use super::compose::{self, Members, OM_GROUP, SCM_GROUP, Stages};
+use super::compose::{self, Members, OM_GROUP, SCM_GROUP};
 use super::formation::{FormationServer, GroupFormation};
 use super::group_metrics;
 use super::identity::{self, ScmEnrollment, ScmSigner};
@@ -26,7 +26,7 @@ use super::services::{IntroductionsServer, KnownServices, reachable_host, servic
 use crate::admin::{self, Admin, MemberClients, Operations, Readiness, S3Hosts};
 use crate::data_folder::DataFolder;
 use crate::memory::{MemoryPlan, Roles};
-use crate::process::{Failed, Parts};
+use crate::process::{Failed, Parts, Stages};
 use crate::tls::Listener;
 use crate::{bootstrap, console, tls};
 
@@ -66,7 +66,7 @@ impl Start {
         let admin_listener =
             tls::open(config.admin.addr, &config.admin.tls, "admin", &parts).await?;
         let ready = Arc::new(Readiness::default());
-        let stages = Stages::new(parts.shutdown.clone());
+        let stages = parts.stages.clone();
         let services = KnownServices::new(Arc::clone(&parts.clock));
         Ok((
             Self { config, folder, name, token, memory, ready, clock, services, parts, stages },
