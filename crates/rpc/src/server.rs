@@ -224,7 +224,7 @@ enum Ended {
 }
 
 /// Per-connection state that the reader needs.
-struct ErrorContext<'a> {
+struct ServedConnection<'a> {
     services: &'a Arc<Services>,
     peer: Peer,
     replies: mpsc::Sender<Frame>,
@@ -249,7 +249,7 @@ where
         Err(_) => return Ended::NoGreeting,
     };
     let (replies, mut ready) = mpsc::channel(BATCH);
-    let answering = ErrorContext {
+    let answering = ServedConnection {
         services,
         peer: Peer::Node { role: peer.role, name: peer.name.to_string() },
         replies,
@@ -319,7 +319,7 @@ where
     Ok(theirs.max_frame())
 }
 
-impl ErrorContext<'_> {
+impl ServedConnection<'_> {
     async fn read<R>(&self, reader: &mut FrameReader<R>, shutdown: &Shutdown) -> Ended
     where
         R: AsyncRead + Unpin,

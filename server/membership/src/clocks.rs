@@ -149,22 +149,24 @@ impl ClusterClock {
         }
     }
 
-    /// Returns the current time of each member that responded recently.
-    fn others(&self) -> Vec<(String, i64)> {
+    /// Returns the current time of each member that responded recently, as `describe` presents it.
+    fn others<T>(&self, describe: impl Fn(&Endpoint, &Other, i64) -> T) -> Vec<T> {
         let now = self.steady();
         let others = self.others.lock();
         let fresh = others.iter().filter(|(_, other)| now.since(other.read) < FRESH);
         fresh
-            .map(|(at, other)| {
-                (format!("the {} at {at}", other.role), other.origin.saturating_add_unsigned(now.0))
-            })
+            .map(|(at, other)| describe(at, other, other.origin.saturating_add_unsigned(now.0)))
             .collect()
+    }
+
+    fn other_times(&self) -> Vec<i64> {
+        self.others(|_, _, time| time)
     }
 
     /// Returns the members with skewed clocks. `me` is the label to use for this process.
     pub fn wrong(&self, me: &str) -> Vec<WrongClock> {
         let own = milliseconds(self.own.now());
-        let others = self.others();
+        let others = self.others(|at, other, time| (format!("the {} at {at}", other.role), time));
         let agreed = agree(own, others.iter().map(|(_, time)| *time));
         let all = others.into_iter().chain([(me.to_owned(), own)]);
         let differences = all.map(|(member, time)| WrongClock { member, ahead_ms: time - agreed });
@@ -175,7 +177,7 @@ impl ClusterClock {
 impl Clock for ClusterClock {
     fn now(&self) -> Timestamp {
         let own = milliseconds(self.own.now());
-        let agreed = agree(own, self.others().into_iter().map(|(_, time)| time));
+        let agreed = agree(own, self.other_times());
         Timestamp(u64::try_from(agreed).unwrap_or_default())
     }
 
@@ -189,12 +191,12 @@ impl Clock for ClusterClock {
 
     fn is_disputed(&self) -> bool {
         let now = milliseconds(self.now());
-        self.others().iter().any(|(_, time)| time.abs_diff(now) > TOLERANCE_MS.unsigned_abs())
+        self.other_times().iter().any(|time| time.abs_diff(now) > TOLERANCE_MS.unsigned_abs())
     }
 
     fn ahead_ms(&self) -> i64 {
         let own = milliseconds(self.own.now());
-        own - agree(own, self.others().into_iter().map(|(_, time)| time))
+        own - agree(own, self.other_times())
     }
 }
 
