@@ -119,7 +119,7 @@ impl<'a> Report<'a> {
             format!("A round takes {milliseconds} ms, or twice as long for large objects."),
             format!(
                 "Rounds: {rounds} for small objects and {large_rounds} for large ones, with \
-                 medians. Clusters and peers have one."
+                 medians. Peers have one."
             ),
         ];
         Self { cli, servers: Vec::new(), md5: None, notes }

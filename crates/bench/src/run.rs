@@ -1,8 +1,8 @@
 //! Order of a run.
 //!
 //! The Trioxide binaries and the bare server run together and take turns in each round, so that a
-//! change in the machine's speed affects all of them. Clusters and peers follow one at a time, so
-//! that their background work disturbs no other server.
+//! change in the machine's speed affects all of them. Then their clusters take turns. Peers follow
+//! one at a time, so that their background work disturbs no other server.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,7 +39,7 @@ pub(crate) async fn run(cli: &Cli) -> Result<(), BenchError> {
         return Ok(());
     }
     let mut report = Report::new(cli);
-    alternate(cli, &mut subjects).await?;
+    alternate(cli, cli.operations(), &mut subjects).await?;
     if !subjects.is_empty() && cli.operations().contains(&Operation::Put1m) {
         report.md5 = Some(md5_seconds_per_gib()?);
     }
@@ -51,11 +51,11 @@ pub(crate) async fn run(cli: &Cli) -> Result<(), BenchError> {
         report.servers.push((subject.name, subject.kind, subject.results));
     }
 
-    if cli.starts(ServerKind::Cluster) {
-        for Binary { name, path } in &binaries {
-            let start = Server::cluster(cli, path);
-            measure_alone(cli, name, ServerKind::Cluster, start, &events, &mut report).await;
-        }
+    if cli.starts(ServerKind::Cluster)
+        && let Err(error) = measure_clusters(cli, &binaries, &events, &mut report).await
+    {
+        eprintln!("clusters: {}", error.with_causes());
+        report.note("The measurement failed for the clusters of Trioxide.".to_owned());
     }
     measure_peers(cli, &events, &mut report).await;
     print!("{report}");
@@ -81,8 +81,12 @@ async fn start_alternating(cli: &Cli, binaries: &[Binary]) -> Result<Vec<Subject
 
 /// Finishes the small operations first, because the kernel may write back large objects for a long
 /// time.
-async fn alternate(cli: &Cli, subjects: &mut [Subject]) -> Result<(), BenchError> {
-    let (small, large): (Vec<_>, _) = cli.operations().into_iter().partition(|o| o.is_small());
+async fn alternate(
+    cli: &Cli,
+    operations: Vec<Operation>,
+    subjects: &mut [Subject],
+) -> Result<(), BenchError> {
+    let (small, large): (Vec<_>, _) = operations.into_iter().partition(|o| o.is_small());
     for (operations, rounds) in [(small, cli.rounds), (large, cli.large_rounds)] {
         for round in 0..rounds {
             let mut order: Vec<_> = subjects.iter_mut().collect();
@@ -95,6 +99,37 @@ async fn alternate(cli: &Cli, subjects: &mut [Subject]) -> Result<(), BenchError
                 }
             }
         }
+    }
+    Ok(())
+}
+
+async fn measure_clusters(
+    cli: &Cli,
+    binaries: &[Binary],
+    events: &Events,
+    report: &mut Report<'_>,
+) -> Result<(), BenchError> {
+    let mut operations = cli.operations();
+    operations.retain(|operation| Operation::IN_CLUSTER.contains(operation));
+    if operations.is_empty() {
+        return Ok(());
+    }
+    let counts_syncs = operations.contains(&Operation::Put) && !events.is_empty();
+    let mut subjects = Vec::new();
+    for Binary { name, path } in binaries {
+        subjects.push(Subject::new(
+            cli,
+            name,
+            ServerKind::Cluster,
+            Server::cluster(cli, path).await?,
+        ));
+    }
+    alternate(cli, operations, &mut subjects).await?;
+    for mut subject in subjects {
+        if counts_syncs {
+            subject.count(cli, Operation::Put, events).await?;
+        }
+        report.servers.push((subject.name, subject.kind, subject.results));
     }
     Ok(())
 }
@@ -126,7 +161,7 @@ async fn measure_peers(cli: &Cli, events: &Events, report: &mut Report<'_>) {
     }
 }
 
-/// Starts a server, measures one round, and stops the server. A failure does not end the run.
+/// Starts a peer, measures one round, and stops the peer. A failure does not end the run.
 async fn measure_alone(
     cli: &Cli,
     name: &str,
