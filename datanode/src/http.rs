@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use datanode_api::http::BoxedIo;
 use datanode_api::http::wire::{
     Call, Head, OUTCOME, Outcome, RejectionStatus, failure_to_answer, to_cbor,
 };
+use datanode_api::http::{BoxedIo, TLS_READ_BUFFER, TLS_WRITE_BUFFER};
 use datanode_api::{
     BlockAccess, ByteStream, ChunkChecksums, ContainerAccess, ExportContainer, MAX_INLINE_BLOCK,
     PutBlock, PutContent, PutRejected, ReadBlock, ReadChecksums, WriteBlock,
@@ -28,6 +28,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use minicbor::Encode;
 use rpc::{CallContext, CallError, NotApplied, Peer, PeerRole};
+use tokio::io::BufReader;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tracing::{debug, warn};
@@ -60,7 +61,9 @@ pub struct TlsAccept(pub pki::Tls);
 #[async_trait]
 impl Accept for TlsAccept {
     async fn accept(&self, stream: TcpStream) -> io::Result<(BoxedIo, Peer)> {
-        let (stream, peer) = self.0.accept_data(stream).await.map_err(io::Error::other)?;
+        let stream = BufReader::with_capacity(TLS_READ_BUFFER, stream);
+        let (mut stream, peer) = self.0.accept_data(stream).await.map_err(io::Error::other)?;
+        stream.get_mut().1.set_buffer_limit(Some(TLS_WRITE_BUFFER));
         Ok((Box::new(stream), Peer::Node { role: peer.role, name: peer.name.to_string() }))
     }
 }

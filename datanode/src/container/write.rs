@@ -13,6 +13,10 @@ use datanode_core::space::{Span, next_extent};
 use super::{Container, RowOrDiskError};
 use crate::disk::{DiskError, Need};
 
+/// Minimum length of a block that leaves the page cache as soon as it is durable. The next upload
+/// then reuses the same memory, and does not displace data that clients are reading.
+const MIN_UNCACHED: u64 = 1 << 20;
+
 /// In-progress block write. Its space is freed if it is dropped before [`Self::finish`].
 #[derive(Debug)]
 pub(crate) struct Incoming {
@@ -172,7 +176,11 @@ impl Incoming {
         let (incoming, checksums) =
             spawned.unwrap_or_else(|error| Err(DiskError::Failed(error.to_string())))?;
         incoming.container.sync().await?;
-        let accept = tokio::task::spawn_blocking(move || incoming.accept(checksums)).await;
+        let accept = tokio::task::spawn_blocking(move || {
+            incoming.evict_if_large();
+            incoming.accept(checksums)
+        })
+        .await;
         accept.unwrap_or_else(|error| Err(DiskError::Failed(error.to_string())))
     }
 
@@ -186,6 +194,18 @@ impl Incoming {
         let body = Body::Written(WrittenBody { local: self.local, length: self.length(), extents });
         self.container.append(Need::Data, &[(Draft::new(&body, 0), &[])])?;
         Ok(std::mem::take(&mut self.summer).finish())
+    }
+
+    /// Removes a large block from the page cache. Its pages must have been synced.
+    fn evict_if_large(&self) {
+        let length: u64 = self.full.iter().map(|extent| u64::from(extent.length)).sum();
+        if length >= MIN_UNCACHED
+            && let Ok(file) = self.container.file()
+        {
+            for span in self.full.iter().map(Extent::span) {
+                file.drop_cached(span.bytes(), span.start);
+            }
+        }
     }
 
     /// Stores the block's row, now that its data is durable.

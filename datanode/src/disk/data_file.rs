@@ -14,6 +14,7 @@ use datanode_core::space::{PAGE, Span};
 use rustix::fs::{Advice, FallocateFlags, fadvise, fallocate};
 use rustix::io::{Errno, ReadWriteFlags, preadv2, pwritev};
 
+use super::buffer::Buffer;
 use super::disk_io::{DiskIo, Need, Step};
 
 /// A container's file, open for reading and writing.
@@ -122,7 +123,7 @@ impl DataFile {
     }
 
     /// Reads from the page cache. Returns `None` if the data has to come from the disk.
-    pub(crate) fn read_cached(&self, length: usize, at: u64) -> io::Result<Option<Vec<u8>>> {
+    pub(crate) fn read_cached(&self, length: usize, at: u64) -> io::Result<Option<Buffer>> {
         self.io.attempt(Step::Read, Need::Data, || read_cached(&self.file, length, at))
     }
 
@@ -203,8 +204,8 @@ fn write_pieces(file: &File, pieces: &[Bytes], mut at: u64) -> io::Result<()> {
     Ok(())
 }
 
-fn read_cached(file: &File, length: usize, at: u64) -> io::Result<Option<Vec<u8>>> {
-    let mut buffer = vec![0; length];
+fn read_cached(file: &File, length: usize, at: u64) -> io::Result<Option<Buffer>> {
+    let mut buffer = Buffer::new(length);
     match preadv2(file, &mut [IoSliceMut::new(&mut buffer)], at, ReadWriteFlags::NOWAIT) {
         Ok(read) if read == length => Ok(Some(buffer)),
         // Some file systems do not support this flag. Reading from the disk works everywhere.
@@ -255,7 +256,7 @@ mod tests {
         let expected = pieces.concat();
         assert_eq!(read(&file, expected.len(), 100).expect("read"), expected);
         let cached = read_cached(&file, expected.len(), 100).expect("asked");
-        assert!(cached.is_none_or(|bytes| bytes == expected));
-        assert_eq!(read_cached(&file, 10, 1 << 30).expect("asked"), None, "beyond the end");
+        assert!(cached.is_none_or(|bytes| *bytes == expected));
+        assert!(read_cached(&file, 10, 1 << 30).expect("asked").is_none(), "beyond the end");
     }
 }

@@ -16,6 +16,7 @@
 //! refuses blocks, and deletes continue. A failed read fails only the request that needed it.
 
 mod ballast;
+mod buffer;
 mod data_file;
 mod disk_io;
 mod errors;
@@ -47,6 +48,7 @@ use types::{ClusterId, ContainerId, DatanodeId, PipelineId};
 
 use crate::{Config, LostData};
 use ballast::Ballast;
+pub(crate) use buffer::{Buffer, REUSED_LENGTH};
 pub(crate) use data_file::DataFile;
 pub(crate) use disk_io::{DiskIo, Need, Step, is_full, is_too_many_files};
 #[cfg(test)]

@@ -30,11 +30,11 @@ use types::BlockId;
 
 use super::refused;
 use crate::container::Container;
-use crate::disk::DataFile;
+use crate::disk::{Buffer, DataFile, REUSED_LENGTH};
 use crate::shared::Inner;
 
 /// Read size for data in the page cache, small enough not to block a runtime thread for long.
-const CACHED_SLICE: u64 = 256 * 1024;
+const CACHED_SLICE: u64 = REUSED_LENGTH as u64;
 /// Read size for data on disk.
 const DISK_SLICE: u64 = 1 << 20;
 /// Delay before retrying a read after an I/O error. Most of these errors are transient, for example
@@ -130,7 +130,7 @@ pub(crate) struct Reading {
     ahead: Option<ReadTask>,
 }
 
-type ReadTask = JoinHandle<Result<Vec<u8>, ReadFault>>;
+type ReadTask = JoinHandle<Result<Buffer, ReadFault>>;
 
 /// Whole chunks within one extent.
 #[derive(Debug, Clone, Copy)]
@@ -244,7 +244,7 @@ impl Reading {
         if self.row.state == BlockState::Damaged && self.first == 0 && self.at == self.row.length {
             self.container.mark_block(self.local, &self.row, BlockState::Stored).await;
         }
-        Ok(Some(Bytes::from(bytes).slice(from as usize..to as usize)))
+        Ok(Some(Bytes::from_owner(bytes).slice(from as usize..to as usize)))
     }
 
     fn begin_ahead(&self, before: Slice) -> Result<Option<ReadTask>, ReadFault> {
@@ -274,7 +274,7 @@ impl Reading {
 
     /// Reads a slice from the page cache. Returns `None` if some of the bytes are not cached. Also
     /// returns `None` on an error, which the subsequent read from the disk handles.
-    fn cached(&self, slice: Slice) -> Option<Result<Vec<u8>, ReadFault>> {
+    fn cached(&self, slice: Slice) -> Option<Result<Buffer, ReadFault>> {
         if self.skips_cache {
             return None;
         }
@@ -295,7 +295,7 @@ impl Reading {
                     file.drop_cached(slice.length, slice.at);
                 }
                 let bytes = read_twice(&file, slice)?;
-                verify(&row, slice, bytes)
+                verify(&row, slice, bytes.into())
             });
             reading.await.unwrap_or_else(|error| Err(ReadFault::Ended(error.to_string())))
         })
@@ -371,7 +371,7 @@ fn read_twice(file: &DataFile, slice: Slice) -> Result<Vec<u8>, ReadFault> {
 }
 
 /// Returns the bytes up to the first damaged chunk, or an error if the first chunk is damaged.
-fn verify(row: &BlockRow, slice: Slice, mut bytes: Vec<u8>) -> Result<Vec<u8>, ReadFault> {
+fn verify(row: &BlockRow, slice: Slice, mut bytes: Buffer) -> Result<Buffer, ReadFault> {
     assert_eq!(bytes.len() as u64, slice.length, "a read returns all requested bytes or an error");
     let first = slice.start / CHUNK_BYTES;
     let is_damaged =

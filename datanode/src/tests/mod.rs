@@ -2,6 +2,7 @@
 //! The SCM is a fake that only hands out ids, keys and commands.
 
 mod bugs;
+mod caching;
 mod crash;
 mod damage;
 mod deletes;

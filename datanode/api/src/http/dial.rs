@@ -4,9 +4,14 @@ use std::io;
 
 use async_trait::async_trait;
 use pki::{PeerRole, Protocol, Tls};
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncWrite, BufReader};
 use tokio::net::TcpStream;
 use types::Endpoint;
+
+/// Size of the buffer between a socket and TLS. Without it, rustls reads only 4 KiB at a time.
+pub const TLS_READ_BUFFER: usize = 64 << 10;
+/// Maximum number of bytes that TLS encrypts for one write. The default of rustls is 64 KiB.
+pub const TLS_WRITE_BUFFER: usize = 272 << 10;
 
 /// Bidirectional byte stream.
 pub trait Io: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
@@ -40,9 +45,10 @@ pub struct TlsDial(pub Tls);
 #[async_trait]
 impl Dial for TlsDial {
     async fn dial(&self, endpoint: &Endpoint) -> io::Result<BoxedIo> {
-        let tcp = connect(endpoint).await?;
+        let tcp = BufReader::with_capacity(TLS_READ_BUFFER, connect(endpoint).await?);
         let connected = self.0.connect(tcp, Protocol::Data, Some(PeerRole::Datanode)).await;
-        let (stream, _) = connected.map_err(io::Error::other)?;
+        let (mut stream, _) = connected.map_err(io::Error::other)?;
+        stream.get_mut().1.set_buffer_limit(Some(TLS_WRITE_BUFFER));
         Ok(Box::new(stream))
     }
 }

@@ -31,4 +31,4 @@ mod pool;
 pub mod wire;
 
 pub use client::HttpBlocks;
-pub use dial::{BoxedIo, Dial, Io, PlainTcp, TlsDial};
+pub use dial::{BoxedIo, Dial, Io, PlainTcp, TLS_READ_BUFFER, TLS_WRITE_BUFFER, TlsDial};
