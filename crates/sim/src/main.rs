@@ -9,6 +9,7 @@ mod checkers;
 mod cluster;
 mod counters;
 mod crash_points;
+mod launcher;
 mod logging;
 mod member;
 mod nemesis;
@@ -26,6 +27,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand};
 use scenarios::{Plan, Report, Scenario};
 use workload::History;
@@ -64,6 +66,9 @@ enum Action {
     },
     /// Saves the disks of a cluster, from which later releases start to test their upgrade.
     SaveDisks { file: PathBuf },
+    /// Runs the simulations of another process of this program.
+    #[command(hide = true)]
+    Launcher,
 }
 
 #[derive(Debug, Clone, Args)]
@@ -88,13 +93,18 @@ struct Common {
     /// Writes every event to this file, to compare two runs.
     #[arg(long)]
     trace: Option<PathBuf>,
-    /// Prints log messages of the simulated processes at this level and above, for example `debug`.
-    #[arg(long)]
+    /// Prints log messages of the simulated processes at this level and above.
+    #[arg(long, value_parser = PossibleValuesParser::new(["info", "warn", "error"])
+        .try_map(|level| level.parse::<tracing::Level>()))]
     log: Option<tracing::Level>,
 }
 
 fn main() -> ExitCode {
-    match Command::parse().action {
+    perform(Command::parse().action)
+}
+
+fn perform(action: Action) -> ExitCode {
+    match action {
         Action::Run(run) => runner::run(&run),
         Action::Mutants(run) => runner::mutants(&run),
         Action::One(one) => run_one(&one),
@@ -102,6 +112,16 @@ fn main() -> ExitCode {
         Action::Crash { step, common } => crash(&common, step),
         Action::Check { histories } => check(&histories),
         Action::SaveDisks { file } => save_disks(&file),
+        Action::Launcher => match launcher::serve() {
+            Ok(Some(arguments)) => perform(
+                Command::parse_from(["trioxide-sim"].into_iter().chain(arguments.split(' ')))
+                    .action,
+            ),
+            Ok(None) => ExitCode::SUCCESS,
+            // The process that started the launcher has been interrupted.
+            Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => ExitCode::FAILURE,
+            Err(error) => panic!("cannot launch a simulation: {error}"),
+        },
     }
 }
 
@@ -123,7 +143,7 @@ fn check(histories: &[PathBuf]) -> ExitCode {
 }
 
 fn save_disks(file: &Path) -> ExitCode {
-    os::fix_addresses();
+    os::prepare();
     // A run with the same seed would repeat the request ids that the saved OM remembers.
     let saved = in_simulation(u64::MAX, async |dir| scenarios::cluster::save_disks(dir).await);
     let saved = saved.unwrap_or_else(|error| panic!("{error}"));
@@ -134,7 +154,7 @@ fn save_disks(file: &Path) -> ExitCode {
 
 /// Runs `main` as the first thread of a simulation. It gets a directory for the simulated disks.
 fn in_simulation<T>(seed: u64, main: impl AsyncFnOnce(&Path) -> T) -> T {
-    let dir = runner::disks_of(std::process::id());
+    let dir = launcher::disks_of(std::process::id());
     let result = os::run(seed, || {
         let built = tokio::runtime::Builder::new_current_thread().enable_time().build();
         let runtime = built.unwrap_or_else(|error| panic!("cannot create the runtime: {error}"));
@@ -175,7 +195,7 @@ fn exit(report: &Report) -> ! {
 
 /// Runs one simulation in this process, and prints its result.
 fn simulate(one: &Common, scenario: impl AsyncFnOnce(&Path) -> Report) -> Report {
-    os::fix_addresses();
+    os::prepare();
     if let Some(level) = one.log {
         logging::start(level);
     }

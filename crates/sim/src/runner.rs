@@ -1,17 +1,15 @@
 //! Runs many seeds, each in its own process, and summarizes the results.
-//!
-//! With one process per seed, simulations do not share any global state.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::path::PathBuf;
-use std::process::{Command, ExitCode, Stdio};
+use std::process::ExitCode;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Instant;
 
 use clap::{Args, ValueEnum};
 
+use crate::launcher;
 use crate::nemesis::Fault;
 use crate::planted::Bug;
 use crate::scenarios::Scenario;
@@ -111,12 +109,6 @@ fn name_of(value: &impl ValueEnum) -> String {
     value.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
 }
 
-/// Returns the directory for the simulated disks of a process. Messages contain this path, so its
-/// length must be the same in each run.
-pub(crate) fn disks_of(process: u32) -> PathBuf {
-    PathBuf::from(format!("/dev/shm/trioxide-sim-{process:010}"))
-}
-
 /// Runs one seed in a new process. Returns the last line of its output, or the whole output if it
 /// failed.
 fn run_one(options: &Options, seed: u64, plant: Option<Bug>) -> Result<String, String> {
@@ -126,26 +118,8 @@ fn run_one(options: &Options, seed: u64, plant: Option<Bug>) -> Result<String, S
 
 /// Runs this program with other arguments, and returns its output.
 pub(crate) fn run_child(arguments: &str, plant: Option<Bug>) -> Result<String, String> {
-    let program = std::env::current_exe().map_err(|error| error.to_string())?;
-    let planted: Vec<String> =
-        plant.iter().flat_map(|bug| ["--plant".to_owned(), name_of(bug)]).collect();
-    let child = Command::new(program)
-        .args(arguments.split(' '))
-        .args(planted)
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .map_err(|error| error.to_string())?;
-    let disks = disks_of(child.id());
-    let output = child.wait_with_output().map_err(|error| error.to_string())?;
-    // A simulation that has crashed leaves its disks behind.
-    let _ = std::fs::remove_dir_all(disks);
-    let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    if output.status.success() {
-        return Ok(text);
-    }
-    Err(format!("{text}{}{}", String::from_utf8_lossy(&output.stderr), output.status))
+    let planted = plant.map(|bug| format!(" --plant {}", name_of(&bug))).unwrap_or_default();
+    launcher::run(&format!("{arguments}{planted}"))
 }
 
 pub(crate) fn run(run: &Run) -> ExitCode {
@@ -187,7 +161,7 @@ pub(crate) fn run(run: &Run) -> ExitCode {
         summary.simulated
     );
     if !run.twice && summary.failed.is_empty() && summary.seeds > 0 {
-        let cost = crate::os::cpu_seconds_of_children() / summary.simulated * 60.0;
+        let cost = launcher::stop_all() / summary.simulated * 60.0;
         println!("a simulated minute took {cost:.2} seconds of CPU time");
     }
     for (fault, (seeds, total)) in &summary.coverage {

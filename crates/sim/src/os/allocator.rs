@@ -83,6 +83,16 @@ fn new_block(class: usize) -> *mut u8 {
     start as *mut u8
 }
 
+/// Loads a free block into the processor's cache, so that the next allocation does not wait for it.
+fn prefetch(block: *const u8) {
+    #[cfg(target_arch = "x86_64")]
+    // SAFETY: A prefetch has no effect if the address is invalid.
+    unsafe {
+        std::arch::x86_64::_mm_prefetch::<{ std::arch::x86_64::_MM_HINT_T0 }>(block.cast());
+    }
+    let _ = block;
+}
+
 // SAFETY: A block returns to the allocator from which it came, as its address shows. No allocation
 // is empty, so each block of the arena has room for a pointer.
 unsafe impl GlobalAlloc for Allocator {
@@ -96,7 +106,9 @@ unsafe impl GlobalAlloc for Allocator {
             return new_block(class);
         }
         // SAFETY: A free block begins with a pointer.
-        FREE[class].store(unsafe { block.cast::<*mut u8>().read() }, Relaxed);
+        let next = unsafe { block.cast::<*mut u8>().read() };
+        prefetch(next);
+        FREE[class].store(next, Relaxed);
         block
     }
 

@@ -8,7 +8,8 @@
 //! - Elsewhere, the real thread runs the code, and the kernel switches between the threads. That
 //!   takes a hundred times as long.
 //!
-//! Real threads never exit, so the destructors of their thread-local variables do not run.
+//! Real threads never exit, so the destructors of their thread-local variables do not run. On
+//! x86-64, a new simulated thread reuses the stack and the storage of one that has ended.
 
 #![expect(unsafe_code, reason = "switches stacks and thread-local storage")]
 
@@ -22,6 +23,8 @@ use super::real;
 pub(super) struct Context {
     /// Saved stack pointer. Zero if the real thread runs the code itself.
     stack: AtomicUsize,
+    /// End of the separate stack, which grows downward. Zero if there is none.
+    stack_top: AtomicUsize,
     /// Address of the thread-local storage.
     storage: AtomicUsize,
     /// One if the real thread may continue.
@@ -51,7 +54,8 @@ impl Context {
         let context: &'static Self = Box::leak(Box::default());
         let thread = Box::into_raw(Box::new(NewThread { context, main }));
         if registers::can_switch() {
-            context.stack.store(registers::new_stack(thread)?, Ordering::Relaxed);
+            context.stack_top.store(registers::new_stack()?, Ordering::Relaxed);
+            registers::prepare_start(context, thread);
         }
         let (mut handle, attributes) = (0, std::ptr::null());
         // SAFETY: The arguments are valid, and `thread` lives until it has been resumed.
@@ -60,6 +64,18 @@ impl Context {
             error => return Err(std::io::Error::from_raw_os_error(error)),
         }
         Ok(context)
+    }
+
+    /// Returns whether [`Self::reuse`] is possible after this thread has ended.
+    pub(super) fn is_reusable(&self) -> bool {
+        self.stack_top.load(Ordering::Relaxed) != 0
+    }
+
+    /// Like [`Self::new`], but uses the context of a thread that has ended.
+    pub(super) fn reuse(&'static self, main: Main) -> &'static Self {
+        registers::reset_storage(self);
+        registers::prepare_start(self, Box::into_raw(Box::new(NewThread { context: self, main })));
+        self
     }
 
     /// Suspends the calling thread, whose context is `self`, and resumes `next`.
@@ -108,6 +124,8 @@ extern "C" fn run(thread: *mut NewThread) -> ! {
 #[cfg(target_arch = "x86_64")]
 mod registers {
     use std::arch::{asm, naked_asm};
+    use std::ffi::{c_int, c_void};
+    use std::slice::from_raw_parts;
     use std::sync::LazyLock;
     use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -156,23 +174,57 @@ mod registers {
         }
     }
 
-    /// Returns the pointer to a new stack, on which [`exchange`] continues with [`enter`].
-    pub(super) fn new_stack(thread: *mut NewThread) -> std::io::Result<usize> {
+    /// Returns the top of a new stack.
+    pub(super) fn new_stack() -> std::io::Result<usize> {
         const GUARD: usize = 4096;
         let access = libc::PROT_READ | libc::PROT_WRITE;
         let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_STACK;
-        // SAFETY: The mapping is new, and the frame is within it.
+        // SAFETY: The mapping is new.
         unsafe {
             let bottom = libc::mmap(std::ptr::null_mut(), STACK, access, flags, -1, 0);
             if bottom == libc::MAP_FAILED || libc::mprotect(bottom, GUARD, libc::PROT_NONE) != 0 {
                 return Err(std::io::Error::last_os_error());
             }
-            // The registers r15, r14, r13, r12, rbx and rbp, and the return address.
-            let frame = [0, 0, 0, 0, thread as usize, 0, enter as *const () as usize];
-            let top = bottom.byte_add(STACK - size_of_val(&frame));
-            top.cast::<[usize; 7]>().write(frame);
-            Ok(top as usize)
+            Ok(bottom.byte_add(STACK) as usize)
         }
+    }
+
+    /// Makes [`exchange`] continue with [`enter`] on the stack of a thread that is not running.
+    pub(super) fn prepare_start(context: &Context, thread: *mut NewThread) {
+        // The registers r15, r14, r13, r12, rbx and rbp, and the return address.
+        let frame = [0, 0, 0, 0, thread as usize, 0, enter as *const () as usize];
+        let stack = context.stack_top.load(Ordering::Relaxed) - size_of_val(&frame);
+        // SAFETY: The frame is within the stack, which nothing else uses.
+        unsafe { (stack as *mut [usize; 7]).write(frame) };
+        context.stack.store(stack, Ordering::Relaxed);
+    }
+
+    /// Gives this program's thread-local variables their initial values in a thread that has ended.
+    /// Those of the C library, such as the cache of `malloc`, stay as they are.
+    pub(super) fn reset_storage(context: &Context) {
+        /// Handles the first loaded object, which is the program itself, and ends the iteration.
+        unsafe extern "C" fn reset(
+            program: *mut libc::dl_phdr_info,
+            _: usize,
+            other_storage: *mut c_void,
+        ) -> c_int {
+            // SAFETY: The C library passes a valid description. The program's variables have the
+            // same position in the storage of each thread.
+            unsafe {
+                let program = &*program;
+                let variables = other_storage.byte_sub(storage() - program.dlpi_tls_data.addr());
+                let segments = from_raw_parts(program.dlpi_phdr, program.dlpi_phnum.into());
+                for segment in segments.iter().filter(|segment| segment.p_type == libc::PT_TLS) {
+                    let initial = (program.dlpi_addr + segment.p_vaddr) as *const c_void;
+                    variables.write_bytes(0, segment.p_memsz as usize);
+                    variables.copy_from_nonoverlapping(initial, segment.p_filesz as usize);
+                }
+            }
+            1
+        }
+        let storage = context.storage.load(Ordering::Relaxed) as *mut c_void;
+        // SAFETY: The callback follows the contract of this function.
+        unsafe { libc::dl_iterate_phdr(Some(reset), storage) };
     }
 
     pub(super) fn switch(from: &Context, to: &Context) {
@@ -225,7 +277,15 @@ mod registers {
         unreachable!("the kernel switches threads on this processor")
     }
 
-    pub(super) fn new_stack(_: *mut NewThread) -> std::io::Result<usize> {
+    pub(super) fn prepare_start(_: &Context, _: *mut NewThread) {
+        unreachable!("the kernel switches threads on this processor")
+    }
+
+    pub(super) fn reset_storage(_: &Context) {
+        unreachable!("the kernel switches threads on this processor")
+    }
+
+    pub(super) fn new_stack() -> std::io::Result<usize> {
         unreachable!("the kernel switches threads on this processor")
     }
 

@@ -1,28 +1,20 @@
 //! Simulated disks.
 //!
-//! A disk is a directory in memory, whose files have their latest content. The disk also remembers
-//! what a power failure would bring back: the last synced content of pages that have changed since,
-//! and the old names of files whose directory has not been synced.
-//!
-//! After a restart, the files have new inodes. Threads of the dead process still have the old files
-//! open, but cannot change the new ones, and their file locks have no effect.
+//! A disk is a directory in memory, and the latest [`Content`] of its files. The disk also
+//! remembers what a power failure would bring back: the last synced content of pages that have
+//! changed since, and the old names of files whose directory has not been synced.
 
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, OpenOptions};
 use std::io;
 use std::ops::Range;
-use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{SeekFrom, seek};
-use rustix::io::Errno;
-
+use super::content::{Content, PAGE};
 use super::random::Random;
 use super::scheduler;
 
-/// Size of the pages whose synced content is remembered.
-pub(super) const PAGE: u64 = 4096;
 /// Size of the unit that a disk writes atomically.
 const SECTOR: usize = 512;
 /// Extension of the files in which datanodes store blocks.
@@ -90,7 +82,11 @@ pub(super) struct Faults {
 }
 
 struct Tracked {
-    file: File,
+    content: Content,
+    /// Position in the order of creation. Unlike the inode, it is the same in each run.
+    serial: u64,
+    /// Number of descriptors with which the current process has opened the file.
+    descriptors: usize,
     synced_length: u64,
     /// Last synced content of each page that has changed since.
     former: BTreeMap<u64, Vec<u8>>,
@@ -147,6 +143,7 @@ pub(super) fn with<T>(id: DiskId, access: impl FnOnce(&mut Disk, &mut Random) ->
 impl DiskId {
     /// Prepares the disk for the next process after the previous one was killed.
     pub(crate) fn restart(self, power: Power) {
+        super::descriptors::release_locks(self);
         let done = with(self, |disk, random| disk.restart(power, random));
         if let Err(error) = done {
             scheduler::die(&format!("restarting a disk: {error}"));
@@ -223,19 +220,6 @@ impl DiskId {
     }
 }
 
-fn page_at(file: &File, page: u64, end: u64) -> io::Result<Vec<u8>> {
-    let start = page * PAGE;
-    let mut bytes = vec![0; PAGE.min(end.saturating_sub(start)) as usize];
-    let mut read = 0;
-    while read < bytes.len() {
-        match file.read_at(&mut bytes[read..], start + read as u64)? {
-            0 => break,
-            more => read += more,
-        }
-    }
-    Ok(bytes)
-}
-
 impl Disk {
     fn new(root: &Path) -> io::Result<Self> {
         let nameless = root.with_extension("nameless");
@@ -267,15 +251,15 @@ impl Disk {
             if path.extension().is_none_or(|found| found != extension) {
                 continue;
             }
-            let file = OpenOptions::new().read(true).write(true).open(path)?;
-            let (length, pages) = (file.metadata()?.len(), data_pages(&file, 0..u64::MAX)?);
+            let content = self.content_at(&path)?;
+            let pages = content.data_pages(0..u64::MAX);
             let Some(&page) = pages.get(random.below(pages.len() as u64) as usize) else {
                 continue;
             };
-            let mut bytes = page_at(&file, page, length)?;
+            let mut bytes = content.page(page, content.length());
             let at = random.below(bytes.len() as u64) as usize;
             bytes[at] ^= 1 << random.below(8);
-            file.write_all_at(&bytes, page * PAGE)?;
+            content.write(&bytes, page * PAGE)?;
             self.stats.flipped_bits += 1;
         }
         Ok(())
@@ -291,61 +275,82 @@ impl Disk {
         path.starts_with(&self.root)
     }
 
-    pub(super) fn is_tracked(&self, inode: u64) -> bool {
-        self.files.contains_key(&inode)
+    pub(super) fn content(&mut self, inode: u64) -> io::Result<&mut Content> {
+        let tracked =
+            self.files.get_mut(&inode).ok_or(io::Error::from_raw_os_error(libc::EBADF))?;
+        Ok(&mut tracked.content)
     }
 
-    /// Starts to track a file that a process has opened. `existed` says whether the file existed
-    /// before.
-    pub(super) fn opened(&mut self, path: &Path, existed: bool) -> io::Result<()> {
-        let found = fs::metadata(path)?;
-        if !found.is_file() || self.is_tracked(found.ino()) {
-            return Ok(());
+    pub(super) fn content_at(&mut self, path: &Path) -> io::Result<&mut Content> {
+        self.content(fs::metadata(path)?.ino())
+    }
+
+    /// Adds a new, empty file, and returns its inode. Its name is not synced yet.
+    pub(super) fn created(&mut self, path: &Path) -> io::Result<u64> {
+        let file = OpenOptions::new().write(true).open(path)?;
+        let inode = file.metadata()?.ino();
+        let (descriptors, synced_length, former, failed, syncs) = Default::default();
+        self.next += 1;
+        let (content, serial) = (Content::new(file), self.next);
+        self.files.insert(
+            inode,
+            Tracked { content, serial, descriptors, synced_length, former, failed, syncs },
+        );
+        self.renamings.push(Renaming::Created(path.to_path_buf()));
+        Ok(inode)
+    }
+
+    /// Makes all changes durable at once.
+    pub(super) fn sync_all(&mut self) -> io::Result<()> {
+        for tracked in self.files.values_mut() {
+            (tracked.former, tracked.synced_length) = (BTreeMap::new(), tracked.content.length());
         }
-        if !existed {
-            self.renamings.push(Renaming::Created(path.to_path_buf()));
+        std::mem::take(&mut self.renamings).iter().try_for_each(|renaming| self.forget(renaming))
+    }
+
+    pub(super) fn opened(&mut self, inode: u64) {
+        self.files.entry(inode).and_modify(|tracked| tracked.descriptors += 1);
+    }
+
+    pub(super) fn closed(&mut self, inode: u64) {
+        self.files.entry(inode).and_modify(|tracked| tracked.descriptors -= 1);
+        self.free_if_unused(inode);
+    }
+
+    /// Frees the content of a file that is not open and has no name.
+    fn free_if_unused(&mut self, inode: u64) {
+        if self.files.get(&inode).is_some_and(|it| it.descriptors == 0 && !it.content.is_linked()) {
+            self.files.remove(&inode);
         }
-        let file = OpenOptions::new().read(true).write(true).open(path)?;
-        let synced_length = if existed { found.len() } else { 0 };
-        let (former, failed) = Default::default();
-        let tracked = Tracked { file, synced_length, former, failed, syncs: Vec::new() };
-        self.files.insert(found.ino(), tracked);
-        Ok(())
     }
 
     /// Remembers the synced content of the pages that a write is about to change.
-    pub(super) fn before_change(
-        &mut self,
-        inode: u64,
-        range: Range<u64>,
-        change: Change,
-    ) -> io::Result<()> {
-        let Some(tracked) = self.files.get_mut(&inode) else { return Ok(()) };
-        let running = tracked.syncs.iter_mut().map(|sync| (sync.length, &mut sync.former));
-        for (length, former) in running.chain([(tracked.synced_length, &mut tracked.former)]) {
+    pub(super) fn before_change(&mut self, inode: u64, range: Range<u64>, change: Change) {
+        let Some(Tracked { content, synced_length, former, syncs, .. }) =
+            self.files.get_mut(&inode)
+        else {
+            return;
+        };
+        let running = syncs.iter_mut().map(|sync| (sync.length, &mut sync.former));
+        for (length, former) in running.chain([(*synced_length, former)]) {
             let pages = range.start / PAGE..range.end.min(length).div_ceil(PAGE);
-            let skips_holes = change == Change::Zeros && !pages.is_empty();
             let pages =
-                if skips_holes { data_pages(&tracked.file, pages)? } else { pages.collect() };
+                if change == Change::Zeros { content.data_pages(pages) } else { pages.collect() };
             for page in pages {
-                if let Entry::Vacant(entry) = former.entry(page) {
-                    entry.insert(page_at(&tracked.file, page, length)?);
-                }
+                former.entry(page).or_insert_with(|| content.page(page, length));
             }
         }
-        Ok(())
     }
 
     pub(super) fn length(&self, inode: u64) -> u64 {
-        let file = self.files.get(&inode).map(|tracked| &tracked.file);
-        file.and_then(|file| seek(file, SeekFrom::End(0)).ok()).unwrap_or(0)
+        self.files.get(&inode).map_or(0, |tracked| tracked.content.length())
     }
 
     /// Returns whether a page in this byte range has not been allocated.
     pub(super) fn has_hole(&self, inode: u64, range: &Range<u64>) -> bool {
         let pages = range.start / PAGE..range.end.div_ceil(PAGE);
-        let allocated = self.files.get(&inode).map(|one| data_pages(&one.file, pages.clone()));
-        matches!(allocated, Some(Ok(allocated)) if allocated.len() < pages.count())
+        let allocated = self.files.get(&inode).map(|one| one.content.data_pages(pages.clone()));
+        allocated.is_some_and(|allocated| allocated.len() < pages.count())
     }
 
     /// Counts an operation that fails because the disk is full, and returns its error.
@@ -380,31 +385,30 @@ impl Disk {
 
     /// Records a failed sync. The changed pages are never written, but readers see the changes
     /// until a power failure.
-    pub(super) fn sync_failed(&mut self, inode: u64) -> io::Result<()> {
+    pub(super) fn sync_failed(&mut self, inode: u64) {
         self.stats.failed_syncs += 1;
         let length = self.length(inode);
         if let Some(tracked) = self.files.get_mut(&inode) {
             // Appended pages have never been stored, so the disk has zeros there.
             let appended = tracked.synced_length.div_ceil(PAGE)..length.div_ceil(PAGE);
             let zeros = |page| (page, vec![0; PAGE.min(length - page * PAGE) as usize]);
-            let zeros = data_pages(&tracked.file, appended)?.into_iter().map(zeros);
+            let zeros = tracked.content.data_pages(appended).into_iter().map(zeros);
             for (page, bytes) in std::mem::take(&mut tracked.former).into_iter().chain(zeros) {
                 tracked.failed.entry(page).or_insert(bytes);
             }
             tracked.synced_length = length;
         }
-        Ok(())
     }
 
     pub(super) fn drop_cached(&mut self, inode: u64, range: Range<u64>) -> io::Result<()> {
-        let Some(Tracked { file, former, failed, .. }) = self.files.get_mut(&inode) else {
+        let Some(Tracked { content, former, failed, .. }) = self.files.get_mut(&inode) else {
             return Ok(());
         };
         let pages = range.start.div_ceil(PAGE)..range.end / PAGE;
         // Pages that have changed again are dirty, so they stay in the cache.
         failed
             .extract_if(.., |page, _| pages.contains(page) && !former.contains_key(page))
-            .try_for_each(|(page, stored)| file.write_all_at(&stored, page * PAGE))
+            .try_for_each(|(page, stored)| content.write(&stored, page * PAGE))
     }
 
     pub(super) fn created_folder(&mut self, path: &Path) {
@@ -454,11 +458,10 @@ impl Disk {
             }
             _ => return Ok(()),
         };
-        let found = fs::metadata(gone)?;
-        if found.nlink() == 1 {
-            self.files.remove(&found.ino());
-        }
-        fs::remove_file(gone)
+        let inode = fs::metadata(gone)?.ino();
+        fs::remove_file(gone)?;
+        self.free_if_unused(inode);
+        Ok(())
     }
 
     fn restart(&mut self, power: Power, random: &mut Random) -> io::Result<()> {
@@ -466,13 +469,13 @@ impl Disk {
             self.lose_names(random)?;
             self.lose_pages(random)?;
         }
-        let fresh = self.root.with_extension("fresh");
-        let former = self.root.with_extension("former");
-        let mut files = std::mem::take(&mut self.files);
-        self.copy(&self.root.clone(), &fresh, &mut files, &mut BTreeMap::new())?;
-        fs::rename(&self.root, &former)?;
-        fs::rename(&fresh, &self.root)?;
-        fs::remove_dir_all(former)
+        // The descriptors and the syncs of the dead process no longer count.
+        self.files.retain(|_, tracked| {
+            tracked.descriptors = 0;
+            tracked.syncs.clear();
+            tracked.content.is_linked()
+        });
+        Ok(())
     }
 
     /// Undoes some of the latest unsynced changes to directories. Earlier ones survive, because a
@@ -498,75 +501,43 @@ impl Disk {
     }
 
     fn lose_pages(&mut self, random: &mut Random) -> io::Result<()> {
-        // After the power failure, the remaining content is on the disk, so no file needs to be
-        // tracked.
-        for tracked in std::mem::take(&mut self.files).into_values() {
-            let length = tracked.file.metadata()?.len();
-            let keeps_length = random.one_in(2);
-            for (page, former) in tracked.former {
-                let is_cut_off = page * PAGE >= length;
-                if is_cut_off && keeps_length {
-                    continue;
-                }
-                let of = if is_cut_off { 1 } else { 2 };
-                let (lost, kept) = restore(&tracked.file, page, &former, random, of)?;
-                self.stats.lost_pages += u64::from(lost > 0);
-                self.stats.torn_pages += u64::from(lost > 0 && kept > 0);
-            }
-            // These pages hold even older content, so write them last.
-            for (page, former) in tracked.failed {
-                restore(&tracked.file, page, &former, random, 1)?;
-                self.stats.lost_pages += 1;
-            }
-            if !keeps_length {
-                tracked.file.set_len(tracked.synced_length)?;
-                continue;
-            }
-            // The file's new length is on the disk, but the data beyond the old length may not be.
-            let appended = tracked.synced_length.div_ceil(PAGE)..length.div_ceil(PAGE);
-            for page in data_pages(&tracked.file, appended)? {
-                if random.one_in(2) {
-                    let zeros = vec![0; PAGE.min(length - page * PAGE) as usize];
-                    tracked.file.write_all_at(&zeros, page * PAGE)?;
-                    self.stats.lost_pages += 1;
-                }
-            }
+        let mut files: Vec<_> = self.files.values_mut().collect();
+        files.sort_unstable_by_key(|tracked| tracked.serial);
+        for tracked in files {
+            tracked.lose_pages(random, &mut self.stats)?;
+            tracked.synced_length = tracked.content.length();
         }
         Ok(())
     }
+}
 
-    /// Copies a directory, so that its files get new inodes. `copies` has the new path of each old
-    /// inode, which keeps hard links intact.
-    fn copy(
-        &mut self,
-        from: &Path,
-        to: &Path,
-        files: &mut BTreeMap<u64, Tracked>,
-        copies: &mut BTreeMap<u64, PathBuf>,
-    ) -> io::Result<()> {
-        fs::create_dir(to)?;
-        fs::set_permissions(to, fs::metadata(from)?.permissions())?;
-        for path in entries(from)? {
-            let target = to.join(path.file_name().unwrap_or_default());
-            let found = fs::metadata(&path)?;
-            if found.is_dir() {
-                self.copy(&path, &target, files, copies)?;
+impl Tracked {
+    fn lose_pages(&mut self, random: &mut Random, stats: &mut DiskStats) -> io::Result<()> {
+        let (content, keeps_length) = (&mut self.content, random.one_in(2));
+        let length = content.length();
+        for (page, former) in std::mem::take(&mut self.former) {
+            let is_cut_off = page * PAGE >= length;
+            if is_cut_off && keeps_length {
                 continue;
             }
-            if let Some(copy) = copies.insert(found.ino(), target.clone()) {
-                fs::hard_link(copy, target)?;
-                continue;
-            }
-            let file = OpenOptions::new()
-                .read(true)
-                .write(true)
-                .create_new(true)
-                .mode(found.permissions().mode())
-                .open(&target)?;
-            copy_sparse(&File::open(&path)?, &file)?;
-            let inode = file.metadata()?.ino();
-            if let Some(tracked) = files.remove(&found.ino()) {
-                self.files.insert(inode, Tracked { file, syncs: Vec::new(), ..tracked });
+            let of = if is_cut_off { 1 } else { 2 };
+            let (lost, kept) = restore(content, page, &former, random, of)?;
+            stats.lost_pages += u64::from(lost > 0);
+            stats.torn_pages += u64::from(lost > 0 && kept > 0);
+        }
+        // These pages hold even older content, so write them last.
+        for (page, former) in std::mem::take(&mut self.failed) {
+            restore(content, page, &former, random, 1)?;
+            stats.lost_pages += 1;
+        }
+        if !keeps_length {
+            return content.set_length(self.synced_length);
+        }
+        // The file's new length is on the disk, but the data beyond the old length may not be.
+        for page in content.data_pages(self.synced_length.div_ceil(PAGE)..length.div_ceil(PAGE)) {
+            if random.one_in(2) {
+                content.write(&vec![0; PAGE.min(length - page * PAGE) as usize], page * PAGE)?;
+                stats.lost_pages += 1;
             }
         }
         Ok(())
@@ -575,38 +546,6 @@ impl Disk {
 
 pub(super) fn is_zero(bytes: &[u8]) -> bool {
     bytes.chunks(PAGE as usize).all(|page| *page == [0; PAGE as usize][..page.len()])
-}
-
-/// Returns the parts of a file that are not holes. A container file can have a hole of 64 GiB.
-fn data_ranges(file: &File) -> io::Result<Vec<Range<u64>>> {
-    let (mut ranges, mut end) = (Vec::new(), 0);
-    loop {
-        let start = match seek(file, SeekFrom::Data(end)) {
-            Err(Errno::NXIO) => return Ok(ranges),
-            start => start?,
-        };
-        end = seek(file, SeekFrom::Hole(start))?;
-        ranges.push(start..end);
-    }
-}
-
-/// Returns those of the pages that are not holes.
-fn data_pages(file: &File, pages: Range<u64>) -> io::Result<Vec<u64>> {
-    let ranges = data_ranges(file)?.into_iter();
-    let within = |data: Range<u64>| {
-        pages.start.max(data.start / PAGE)..pages.end.min(data.end.div_ceil(PAGE))
-    };
-    Ok(ranges.flat_map(within).collect())
-}
-
-/// Copies a file without filling its holes.
-fn copy_sparse(from: &File, to: &File) -> io::Result<()> {
-    to.set_len(from.metadata()?.len())?;
-    data_ranges(from)?.into_iter().try_for_each(|Range { start, end }| {
-        let mut bytes = vec![0; (end - start) as usize];
-        from.read_exact_at(&mut bytes, start)?;
-        to.write_all_at(&bytes, start)
-    })
 }
 
 /// Returns the contents of a directory, in the same order on every machine.
@@ -646,7 +585,7 @@ impl Renaming {
 /// Reverts about one in `of` sectors of a page to its previous content. Returns how many sectors
 /// were reverted, and how many keep the latest content.
 fn restore(
-    file: &File,
+    content: &mut Content,
     page: u64,
     former: &[u8],
     random: &mut Random,
@@ -658,7 +597,7 @@ fn restore(
     for (n, sector) in former.chunks(SECTOR).enumerate() {
         let is_lost = of == 1 || whole == 0 || (whole > 1 && random.one_in(of));
         if is_lost {
-            file.write_all_at(sector, page * PAGE + (n * SECTOR) as u64)?;
+            content.write(sector, page * PAGE + (n * SECTOR) as u64)?;
             lost += 1;
         } else {
             kept += 1;

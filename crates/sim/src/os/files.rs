@@ -1,236 +1,48 @@
 //! Replacements for the C library functions that read and modify files.
 //!
-//! They affect only files on simulated disks: changes to these files are tracked, take virtual
-//! time, and can fail. Functions that only read metadata, such as `stat`, are not replaced.
+//! They affect only files on simulated disks. Changes to these files are tracked, take virtual
+//! time, and can fail. Reads take no time. Functions that only read metadata, such as `stat`, are
+//! not replaced.
 
 #![expect(unsafe_code, reason = "defines C library functions")]
 
 use std::ffi::{CStr, OsStr, c_char, c_int, c_void};
 use std::io;
 use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use libc::{size_t, ssize_t};
 
-use super::disk::{self, Change, Disk, DiskId, ReadFault};
+use super::content::{Content, PAGE};
+use super::descriptors::{OpenFile, Place, dispatch, is_orphaned, outcome, own_disk, place};
+use super::disk::{self, Change, Disk};
 use super::real::{self, set_errno};
-use super::scheduler::{self, ThreadId, current_thread, with};
+use super::scheduler::{self, current_thread, with};
 use super::steps;
-use crate::planted::Bug;
-
-/// Virtual duration of a write to the page cache, in nanoseconds.
-const WRITE: u64 = 4_000;
-/// Minimum duration of a sync, in nanoseconds. A random time of up to `SYNC_SPREAD` is added.
-const SYNC: u64 = 100_000;
-const SYNC_SPREAD: u64 = 900_000;
 
 /// Files that describe the real machine. They are hidden, so that a seed runs in the same way on
 /// every machine.
 const HOST_FILES: [&str; 3] = ["/etc/fstab", "/proc/self/cgroup", "/proc/self/mountinfo"];
 
-/// An open file or directory on the disk of the calling process.
-#[derive(Clone, Copy)]
-struct Place {
-    me: ThreadId,
-    disk: DiskId,
-    file: c_int,
-    inode: u64,
-    is_folder: bool,
-}
-
-/// Returns the disk of the calling process, or an error if this process has been killed.
-fn own_disk(me: ThreadId) -> Result<Option<DiskId>, c_int> {
-    with(|state| {
-        let pid = state.process_of(me);
-        let process = state.process(pid);
-        match process.disk {
-            Some(_) if !process.is_alive => Err(libc::EIO),
-            disk => Ok(disk),
-        }
-    })
-}
-
-/// Inode of each descriptor that is a regular file, or zero if it is unknown.
-static INODES: [AtomicU64; 4096] = [const { AtomicU64::new(0) }; 4096];
-
-/// Returns the inode of an open file or directory, and whether it is a directory.
-fn identify(file: c_int) -> Option<(u64, bool)> {
-    let cached = INODES.get(file as usize);
-    if let Some(inode @ 1..) = cached.map(|inode| inode.load(Ordering::Relaxed)) {
-        return Some((inode, false));
-    }
-    // SAFETY: All-zero bytes are a valid `stat64`, and the pointer is valid.
-    let status = unsafe {
-        let mut status: libc::stat64 = std::mem::zeroed();
-        (libc::fstat64(file, &raw mut status) == 0).then_some(status)?
-    };
-    match status.st_mode & libc::S_IFMT {
-        // The C library closes directories without `close`, so they are not cached.
-        libc::S_IFDIR => Some((status.st_ino, true)),
-        libc::S_IFREG => {
-            cached.inspect(|inode| inode.store(status.st_ino, Ordering::Relaxed));
-            Some((status.st_ino, false))
-        }
-        _ => None,
-    }
-}
-
 /// # Safety
 /// The caller must uphold the contract of the C function.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn close(file: c_int) -> c_int {
-    INODES.get(file as usize).inspect(|inode| inode.store(0, Ordering::Relaxed));
+    if current_thread().is_some() {
+        let open = with(|state| {
+            let open = state.descriptors.get_mut(file as usize)?.take()?;
+            state.process(open.owner).is_alive.then_some(open)
+        });
+        open.inspect(|open| disk::with(open.disk, |disk, _| disk.closed(open.inode)));
+    }
     // SAFETY: The caller upholds the contract.
     unsafe { real::close(file) }
-}
-
-/// Returns the simulated file behind this file descriptor, or `None` for any other file.
-fn place(file: c_int) -> Result<Option<Place>, c_int> {
-    let Some(me) = current_thread() else { return Ok(None) };
-    // Processes that have been killed may still write to the terminal.
-    if file <= 2 {
-        return Ok(None);
-    }
-    let Some((inode, is_folder)) = identify(file) else { return Ok(None) };
-    let Some(disk) = own_disk(me)? else { return Ok(None) };
-    let is_here = is_folder || disk::with(disk, |disk, _| disk.is_tracked(inode));
-    Ok(is_here.then_some(Place { me, disk, file, inode, is_folder }))
 }
 
 fn fail(error: c_int) -> c_int {
     set_errno(error);
     -1
-}
-
-fn outcome(done: io::Result<()>) -> Result<(), c_int> {
-    done.map_err(|error| error.raw_os_error().unwrap_or(libc::EIO))
-}
-
-impl Place {
-    /// Prepares a write to this range, or returns the error with which the write must fail.
-    fn before_write(self, from: u64, length: u64, change: Change) -> Result<(), c_int> {
-        steps::before(self.disk, "writes", || path_of_open(self.file));
-        let switch = with(|state| {
-            state.now += WRITE;
-            state.count_step(self.me);
-            state.trace.disk(state.now, "write", from, length);
-            state.random.one_in(8)
-        });
-        if switch {
-            scheduler::step_aside(self.me);
-        }
-        own_disk(self.me)?;
-        disk::with(self.disk, |disk, _| {
-            if disk.faults.fail_writes > 0 {
-                disk.faults.fail_writes -= 1;
-                disk.stats.failed_writes += 1;
-                return Err(libc::EIO);
-            }
-            if disk.faults.is_full && from + length > disk.length(self.inode) {
-                return Err(disk.refuse_for_space());
-            }
-            outcome(disk.before_change(self.inode, from..from + length, change))
-        })
-    }
-
-    fn sync(self) -> Result<(), c_int> {
-        steps::before(self.disk, "syncs", || path_of_open(self.file));
-        let (id, took) = disk::with(self.disk, |disk, random| {
-            let hiccup = if random.one_in(200) { 40 } else { 1 };
-            let slowness = disk.faults.slowness.max(1);
-            disk.stats.slow_syncs += u64::from(slowness > 1);
-            (disk.begin_sync(self.inode), (SYNC + random.below(SYNC_SPREAD)) * hiccup * slowness)
-        });
-        scheduler::sleep(self.me, took);
-        own_disk(self.me)?;
-        if disk::with(self.disk, |disk, _| disk.loses_power_now()) {
-            super::kill(with(|state| state.process_of(self.me)));
-            return Err(libc::EIO);
-        }
-        with(|state| state.trace.disk(state.now, "sync", 0, took));
-        let is_skipped = self.is_skipped();
-        disk::with(self.disk, |disk, _| {
-            let fails = disk.faults.fail_syncs > 0;
-            disk.end_sync(self.inode, id, !is_skipped && !fails);
-            if fails {
-                disk.faults.fail_syncs -= 1;
-                outcome(disk.sync_failed(self.inode))?;
-                return if Bug::IgnoredSyncError.is_planted() { Ok(()) } else { Err(libc::EIO) };
-            }
-            if self.is_folder && !is_skipped {
-                let folder = std::fs::read_link(format!("/proc/self/fd/{}", self.file));
-                return outcome(folder.and_then(|folder| disk.synced_folder(&folder)));
-            }
-            Ok(())
-        })
-    }
-
-    fn length(self) -> u64 {
-        disk::with(self.disk, |disk, _| disk.length(self.inode))
-    }
-
-    /// Whether a planted bug skips this sync.
-    fn is_skipped(self) -> bool {
-        (Bug::NoFolderSync.is_planted() && self.is_folder)
-            || (Bug::ReplyBeforeSync.is_planted() && has_extension(self.file, disk::LOG))
-            || (Bug::UnsyncedBlock.is_planted() && has_extension(self.file, disk::CONTAINER))
-    }
-}
-
-fn path_of_open(file: c_int) -> PathBuf {
-    std::fs::read_link(format!("/proc/self/fd/{file}")).unwrap_or_default()
-}
-
-fn has_extension(file: c_int, wanted: &str) -> bool {
-    path_of_open(file).extension().is_some_and(|extension| extension == wanted)
-}
-
-/// Prepares a write to this range of any file.
-fn before_write(file: c_int, offset: i64, length: u64, change: Change) -> Result<(), c_int> {
-    let Some(place) = place(file)? else { return Ok(()) };
-    let range = offset.cast_unsigned()..offset.cast_unsigned() + length;
-    // Logs are filled with zeros in advance, which the simulation stores as holes.
-    disk::with(place.disk, |disk, _| {
-        let needs_space = disk.faults.is_full
-            && !has_extension(file, disk::LOG)
-            && disk.has_hole(place.inode, &range);
-        if needs_space { Err(disk.refuse_for_space()) } else { Ok(()) }
-    })?;
-    place.before_write(range.start, length, change)
-}
-
-/// Returns whether the disk acknowledges this write without storing it.
-fn is_dropped(file: c_int) -> bool {
-    let Some(Ok(Some(disk))) = current_thread().map(own_disk) else { return false };
-    disk::with(disk, |disk, _| {
-        let is_hit = disk.faults.drop_writes > 0 && has_extension(file, disk::CONTAINER);
-        disk.faults.drop_writes -= u32::from(is_hit);
-        disk.stats.dropped_writes += u64::from(is_hit);
-        is_hit
-    })
-}
-
-/// Returns whether a planted bug ignores this error of a write.
-fn is_ignored(file: c_int, error: c_int) -> bool {
-    Bug::SkippedWhenFull.is_planted()
-        && error == libc::ENOSPC
-        && has_extension(file, disk::CONTAINER)
-}
-
-/// Minimum length of a write of zeros that is stored as a hole. This only saves time: the log fills
-/// its segments with zeros, and a short run uses a small part of them.
-const MANY_ZEROS: usize = 128 << 10;
-
-/// Writes zeros as a hole, and returns whether this succeeded.
-fn write_hole(file: c_int, offset: i64, length: usize) -> bool {
-    const PUNCH: c_int = libc::FALLOC_FL_PUNCH_HOLE | libc::FALLOC_FL_KEEP_SIZE;
-    let length = length as i64;
-    // SAFETY: The buffer has one byte.
-    unsafe {
-        real::pwrite64(file, [0u8].as_ptr().cast(), 1, offset + length - 1) == 1
-            && real::fallocate64(file, PUNCH, offset, length) == 0
-    }
 }
 
 /// # Safety
@@ -274,23 +86,36 @@ fn open_file(
     if HOST_FILES.iter().any(|hidden| path == Path::new(hidden)) {
         return Err(libc::ENOENT);
     }
-    let writes = flags & libc::O_ACCMODE != libc::O_RDONLY;
-    at_path(path, |disk| {
+    let opened = at_path(path, |disk| {
         let before = std::fs::metadata(path).ok();
         if disk.faults.is_full && before.is_none() && flags & libc::O_CREAT != 0 {
             return Err(disk.refuse_for_space());
         }
-        if let Some(before) = before.as_ref().filter(|_| flags & libc::O_TRUNC != 0) {
-            outcome(disk.opened(path, true))?;
-            let inode = std::os::unix::fs::MetadataExt::ino(before);
-            outcome(disk.before_change(inode, 0..before.len(), Change::Zeros))?;
-        }
         let file = open();
-        if file >= 0 && writes {
-            outcome(disk.opened(path, before.is_some()))?;
+        if file < 0 {
+            return outcome(Err(io::Error::last_os_error()));
         }
-        Ok(file)
-    })
+        let (inode, is_folder) = match before {
+            Some(found) => (found.ino(), found.is_dir()),
+            None => (outcome(disk.created(path))?, false),
+        };
+        if flags & libc::O_TRUNC != 0 {
+            disk.before_change(inode, 0..disk.length(inode), Change::Zeros);
+            outcome(disk.content(inode).and_then(|content| content.set_length(0)))?;
+        }
+        disk.opened(inode);
+        Ok((file, inode, is_folder))
+    })?;
+    let (Some((file, inode, is_folder)), Some(owner)) = (opened, super::current()) else {
+        return Ok(None);
+    };
+    with(|state| {
+        let open = state.process(owner).disk.map(|disk| OpenFile { owner, disk, inode, is_folder });
+        let count = state.descriptors.len().max(file as usize + 1);
+        state.descriptors.resize(count, None);
+        state.descriptors[file as usize] = open;
+    });
+    Ok(Some(file))
 }
 
 /// # Safety
@@ -315,19 +140,78 @@ unsafe extern "C" fn open64(path: *const c_char, flags: c_int, mode: u32) -> c_i
 /// The caller must uphold the contract of the C function.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn write(file: c_int, bytes: *const c_void, length: size_t) -> ssize_t {
-    let ready = place(file).and_then(|place| match place {
-        Some(place) => {
-            // SAFETY: Has no preconditions.
-            let from = unsafe { libc::lseek64(file, 0, libc::SEEK_CUR) };
-            place.before_write(u64::try_from(from).unwrap_or(0), length as u64, Change::Bytes)
+    let simulated = |place: Place| {
+        let from = place.advance(0);
+        place.before_write(from, length as u64, Change::Bytes)?;
+        // SAFETY: The caller passes a valid buffer of this length.
+        let bytes = unsafe { std::slice::from_raw_parts(bytes.cast(), length) };
+        place.with_content(|content| content.write(bytes, from))?;
+        place.advance(length as ssize_t);
+        Ok(length as ssize_t)
+    };
+    // SAFETY: The caller upholds the contract.
+    dispatch(file, simulated, || unsafe { real::write(file, bytes, length) })
+}
+
+/// # Safety
+/// The caller must uphold the contract of the C function.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn read(file: c_int, bytes: *mut c_void, length: size_t) -> ssize_t {
+    let simulated = |place: Place| {
+        // SAFETY: The caller passes a valid buffer of this length.
+        let buffer = unsafe { std::slice::from_raw_parts_mut(bytes.cast(), length) };
+        let from = place.advance(0);
+        let count = place.with_content(|content| Ok(content.read(buffer, from) as ssize_t))?;
+        place.advance(count);
+        Ok(count)
+    };
+    // SAFETY: The caller upholds the contract.
+    dispatch(file, simulated, || unsafe { real::read(file, bytes, length) })
+}
+
+#[unsafe(no_mangle)]
+extern "C" fn lseek64(file: c_int, offset: i64, whence: c_int) -> i64 {
+    // SAFETY: Has no preconditions.
+    let seek = |offset, whence| unsafe { real::lseek64(file, offset, whence) };
+    let simulated = |place: Place| {
+        let find = match whence {
+            libc::SEEK_DATA => Content::next_data,
+            libc::SEEK_HOLE => Content::next_hole,
+            _ => return Ok(seek(offset, whence)),
+        };
+        let found = place.with_content(|content| Ok(find(content, offset.cast_unsigned())))?;
+        Ok(seek(found.ok_or(libc::ENXIO)?.cast_signed(), libc::SEEK_SET))
+    };
+    dispatch(file, simulated, || seek(offset, whence))
+}
+
+/// Defines functions that the simulated code does not use for files. On the real file, they would
+/// silently read zeros or lose their bytes.
+macro_rules! unsupported {
+    ($($name:ident($file:ident: c_int $(, $arg:ident: $type:ty)*);)*) => {$(
+        /// # Safety
+        /// The caller must uphold the contract of the C function.
+        #[unsafe(no_mangle)]
+        unsafe extern "C" fn $name($file: c_int $(, $arg: $type)*) -> ssize_t {
+            let simulated = |_| scheduler::die(concat!(stringify!($name), " is not simulated"));
+            // SAFETY: The caller upholds the contract.
+            dispatch($file, simulated, || unsafe { real::$name($file $(, $arg)*) })
         }
-        None => Ok(()),
-    });
-    match ready {
-        // SAFETY: The caller upholds the contract.
-        Ok(()) => unsafe { real::write(file, bytes, length) },
-        Err(error) => fail(error) as ssize_t,
-    }
+    )*};
+}
+
+unsupported! {
+    readv(file: c_int, slices: *const libc::iovec, count: c_int);
+    writev(file: c_int, slices: *const libc::iovec, count: c_int);
+    copy_file_range(
+        file: c_int, from: *mut i64, target: c_int, to: *mut i64, length: size_t, flags: u32
+    );
+}
+
+#[unsafe(no_mangle)]
+extern "C" fn flock(file: c_int, operation: c_int) -> c_int {
+    // SAFETY: Has no preconditions.
+    if is_orphaned(file) { 0 } else { unsafe { real::flock(file, operation) } }
 }
 
 /// # Safety
@@ -339,56 +223,36 @@ unsafe extern "C" fn pwrite64(
     length: size_t,
     offset: i64,
 ) -> ssize_t {
-    // SAFETY: The caller passes a valid buffer of this length.
-    let content = unsafe { std::slice::from_raw_parts(bytes.cast::<u8>(), length) };
-    let is_hole = length >= MANY_ZEROS && disk::is_zero(content);
-    let change = if is_hole { Change::Zeros } else { Change::Bytes };
-    match before_write(file, offset, length as u64, change) {
-        Ok(()) if is_dropped(file) || is_hole && write_hole(file, offset, length) => {
-            length as ssize_t
-        }
-        // SAFETY: The caller upholds the contract.
-        Ok(()) => unsafe { real::pwrite64(file, bytes, length, offset) },
-        Err(error) if is_ignored(file, error) => length as ssize_t,
-        Err(error) => fail(error) as ssize_t,
-    }
+    let simulated = |place: Place| {
+        // SAFETY: The caller passes a valid buffer of this length.
+        let bytes = unsafe { std::slice::from_raw_parts(bytes.cast(), length) };
+        place.write_at(&[bytes], offset.cast_unsigned())
+    };
+    // SAFETY: The caller upholds the contract.
+    dispatch(file, simulated, || unsafe { real::pwrite64(file, bytes, length, offset) })
 }
 
 #[unsafe(no_mangle)]
 extern "C" fn ftruncate64(file: c_int, length: i64) -> c_int {
-    let ready = place(file).and_then(|place| match place {
-        Some(place) => {
-            let (end, now) = (length.cast_unsigned(), place.length());
-            place.before_write(end.min(now), end.abs_diff(now), Change::Zeros)
-        }
-        None => Ok(()),
-    });
-    match ready {
-        // SAFETY: Has no preconditions.
-        Ok(()) => unsafe { real::ftruncate64(file, length) },
-        Err(error) => fail(error),
-    }
-}
-
-/// Syncs a simulated file. Returns `None` for other files.
-fn sync(file: c_int) -> Option<c_int> {
-    match place(file) {
-        Ok(None) => None,
-        Ok(Some(place)) => Some(place.sync().map_or_else(fail, |()| 0)),
-        Err(error) => Some(fail(error)),
-    }
+    let simulated = |place: Place| {
+        let (end, now) = (length.cast_unsigned(), place.length());
+        place.before_write(end.min(now), end.abs_diff(now), Change::Zeros)?;
+        place.with_content(|content| content.set_length(end).map(|()| 0))
+    };
+    // SAFETY: Has no preconditions.
+    dispatch(file, simulated, || unsafe { real::ftruncate64(file, length) })
 }
 
 #[unsafe(no_mangle)]
 extern "C" fn fsync(file: c_int) -> c_int {
     // SAFETY: Has no preconditions.
-    sync(file).unwrap_or_else(|| unsafe { real::fsync(file) })
+    dispatch(file, |place| place.sync().map(|()| 0), || unsafe { real::fsync(file) })
 }
 
 #[unsafe(no_mangle)]
 extern "C" fn fdatasync(file: c_int) -> c_int {
     // SAFETY: Has no preconditions.
-    sync(file).unwrap_or_else(|| unsafe { real::fdatasync(file) })
+    dispatch(file, |place| place.sync().map(|()| 0), || unsafe { real::fdatasync(file) })
 }
 
 /// # Safety
@@ -464,26 +328,36 @@ unsafe extern "C" fn pwritev64(
     count: c_int,
     offset: i64,
 ) -> ssize_t {
-    // SAFETY: The caller passes this many slices.
-    let all = unsafe { std::slice::from_raw_parts(slices, count as usize) };
-    let length: size_t = all.iter().map(|slice| slice.iov_len).sum();
-    match before_write(file, offset, length as u64, Change::Bytes) {
-        Ok(()) if is_dropped(file) => length as ssize_t,
-        // SAFETY: The caller upholds the contract.
-        Ok(()) => unsafe { real::pwritev64(file, slices, count, offset) },
-        Err(error) if is_ignored(file, error) => length as ssize_t,
-        Err(error) => fail(error) as ssize_t,
-    }
+    let simulated = |place: Place| {
+        // SAFETY: The caller passes this many valid slices.
+        let slices: Vec<&[u8]> = unsafe {
+            let all = std::slice::from_raw_parts(slices, count as usize).iter();
+            all.map(|one| std::slice::from_raw_parts(one.iov_base.cast(), one.iov_len)).collect()
+        };
+        place.write_at(&slices, offset.cast_unsigned())
+    };
+    // SAFETY: The caller upholds the contract.
+    dispatch(file, simulated, || unsafe { real::pwritev64(file, slices, count, offset) })
 }
 
 /// Allocates space or punches a hole. Like a write, this is durable only after a sync.
 #[unsafe(no_mangle)]
 extern "C" fn fallocate64(file: c_int, mode: c_int, offset: i64, length: i64) -> c_int {
-    match before_write(file, offset, length.cast_unsigned(), Change::Zeros) {
-        // SAFETY: Has no preconditions.
-        Ok(()) => unsafe { real::fallocate64(file, mode, offset, length) },
-        Err(error) => fail(error),
-    }
+    // SAFETY: Has no preconditions.
+    let real = || unsafe { real::fallocate64(file, mode, offset, length) };
+    let simulated = |place: Place| {
+        let (from, length) = (offset.cast_unsigned(), length.cast_unsigned());
+        place.before_write_at(from, length, Change::Zeros)?;
+        if mode & libc::FALLOC_FL_PUNCH_HOLE != 0 {
+            return place.with_content(|content| {
+                content.punch(from..from + length);
+                Ok(0)
+            });
+        }
+        // The real file gets the space, so that `stat` reports it.
+        place.with_content(|content| content.extend_to(from + length).map(|()| real()))
+    };
+    dispatch(file, simulated, real)
 }
 
 /// Drops cached pages. After a failed sync, the next read returns the old data from the disk.
@@ -503,17 +377,6 @@ extern "C" fn posix_fadvise64(file: c_int, offset: i64, length: i64, advice: c_i
     }
 }
 
-/// Returns the fault of the next read. Only reads of container files have faults.
-fn read_fault(file: c_int) -> Option<ReadFault> {
-    let disk = own_disk(current_thread()?).ok()??;
-    disk::with(disk, |disk, random| {
-        let fault = disk.faults.reads?;
-        let is_hit = has_extension(file, disk::CONTAINER) && random.one_in(3);
-        disk.stats.bad_reads += u64::from(is_hit);
-        is_hit.then_some(fault)
-    })
-}
-
 /// # Safety
 /// The caller must uphold the contract of the C function.
 #[unsafe(no_mangle)]
@@ -523,18 +386,13 @@ unsafe extern "C" fn pread64(
     length: size_t,
     offset: i64,
 ) -> ssize_t {
-    let offset = match read_fault(file) {
-        Some(ReadFault::Error) => return fail(libc::EIO) as ssize_t,
-        Some(ReadFault::Misdirected) => (offset - disk::PAGE.cast_signed()).max(0),
-        Some(ReadFault::Stale) => {
-            // SAFETY: The caller passes a valid buffer of this length.
-            unsafe { bytes.write_bytes(0, length) };
-            return length as ssize_t;
-        }
-        None => offset,
+    let simulated = |place: Place| {
+        // SAFETY: The caller passes a valid buffer of this length.
+        let buffer = unsafe { std::slice::from_raw_parts_mut(bytes.cast(), length) };
+        place.read_at(buffer, offset.cast_unsigned())
     };
     // SAFETY: The caller upholds the contract.
-    unsafe { real::pread64(file, bytes, length, offset) }
+    dispatch(file, simulated, || unsafe { real::pread64(file, bytes, length, offset) })
 }
 
 /// Reads into the first slice. Half of the reads that must not wait miss the page cache.
@@ -574,8 +432,8 @@ unsafe extern "C" fn statvfs64(path: *const c_char, status: *mut libc::statvfs64
         Ok(Some(is_full)) => {
             // SAFETY: The real function has initialized the status.
             let status = unsafe { &mut *status };
-            status.f_frsize = disk::PAGE;
-            status.f_blocks = (64 << 30) / disk::PAGE;
+            status.f_frsize = PAGE;
+            status.f_blocks = (64 << 30) / PAGE;
             status.f_bfree = if is_full { 0 } else { status.f_blocks / 2 };
             status.f_bavail = status.f_bfree;
             0

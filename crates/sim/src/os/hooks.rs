@@ -12,6 +12,8 @@
 #![expect(unsafe_code, reason = "defines C library functions")]
 
 use std::ffi::{c_int, c_long, c_void};
+use std::os::unix::process::ExitStatusExt;
+use std::process::ExitStatus;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use libc::{pthread_attr_t, pthread_t, size_t, ssize_t, timespec};
@@ -89,6 +91,13 @@ unsafe extern "C" fn syscall(
         (Some(_), libc::SYS_getrandom) => {
             // SAFETY: As above.
             unsafe { getrandom(a as *mut c_void, b as size_t, c as u32) as c_long }
+        }
+        // redb locks its files with this call.
+        (Some(_), libc::SYS_fcntl)
+            if matches!(b as c_int, libc::F_OFD_SETLK | libc::F_OFD_SETLKW)
+                && super::descriptors::is_orphaned(a as c_int) =>
+        {
+            0
         }
         // SAFETY: As above.
         _ => unsafe { real::syscall(number, a, b, c, d, e, f) },
@@ -265,6 +274,22 @@ pub(crate) fn cpu_seconds_of_children() -> f64 {
     seconds(usage.ru_utime) + seconds(usage.ru_stime)
 }
 
+/// Forks this process, which must have only one thread. The parent waits for the child, and gets
+/// its id and exit status. The child gets `None`, and its errors go to the standard output.
+pub(crate) fn fork_and_wait() -> std::io::Result<Option<(u32, ExitStatus)>> {
+    let mut status = 0;
+    // SAFETY: No other thread can hold a lock, and the pointer is valid.
+    unsafe {
+        match libc::fork() {
+            0 if libc::dup2(libc::STDOUT_FILENO, libc::STDERR_FILENO) >= 0 => Ok(None),
+            child @ 1.. if libc::waitpid(child, &raw mut status, 0) == child => {
+                Ok(Some((child.cast_unsigned(), ExitStatus::from_raw(status))))
+            }
+            _ => Err(std::io::Error::last_os_error()),
+        }
+    }
+}
+
 /// Restarts this program without address space layout randomization (ASLR), unless ASLR is already
 /// disabled.
 ///
@@ -280,6 +305,12 @@ pub(super) fn fix_addresses() -> std::io::Result<()> {
     // SAFETY: As above.
     if unsafe { libc::personality((persona | libc::ADDR_NO_RANDOMIZE) as libc::c_ulong) } == -1 {
         return Err(std::io::Error::last_os_error());
+    }
+    // The standard library would give each thread a second stack, on which it reports an overflow
+    // of the first. It does not if these signals are ignored, and a fault still ends the program.
+    for signal in [libc::SIGSEGV, libc::SIGBUS] {
+        // SAFETY: Has no preconditions.
+        unsafe { libc::signal(signal, libc::SIG_IGN) };
     }
     let mut again = std::process::Command::new(std::env::current_exe()?);
     again.args(std::env::args_os().skip(1)).env("GLIBC_TUNABLES", ONE_HEAP);

@@ -2,7 +2,7 @@
 
 use std::fs::{self, OpenOptions};
 use std::io;
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::os::unix::fs::OpenOptionsExt;
 
 use minicbor::bytes::ByteVec;
 use minicbor::{Decode, Encode};
@@ -30,8 +30,11 @@ struct SparseFile {
 impl Image {
     pub(crate) fn from_disk(disk: DiskId) -> io::Result<Self> {
         disk::with(disk, |disk, _| {
+            let paths = disk::files(&disk.root)?;
             let save = |path: std::path::PathBuf| {
-                let bytes = fs::read(&path)?;
+                let content = disk.content_at(&path)?;
+                let mut bytes = vec![0; content.length() as usize];
+                content.read(&mut bytes, 0);
                 let pieces = (0..).step_by(PIECE).zip(bytes.chunks(PIECE));
                 let pieces = pieces.filter(|(_, piece)| !disk::is_zero(piece));
                 let path = path.strip_prefix(&disk.root).map_err(io::Error::other)?;
@@ -41,7 +44,7 @@ impl Image {
                     pieces: pieces.map(|(at, piece)| (at, piece.to_vec().into())).collect(),
                 })
             };
-            disk::files(&disk.root)?.into_iter().map(save).collect::<io::Result<_>>().map(Self)
+            paths.into_iter().map(save).collect::<io::Result<_>>().map(Self)
         })
     }
 
@@ -51,12 +54,13 @@ impl Image {
             for SparseFile { path, length, pieces } in &self.0 {
                 let path = disk.root.join(path);
                 fs::create_dir_all(path.parent().unwrap_or(&disk.root))?;
-                let file =
-                    OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
-                file.set_len(*length)?;
-                pieces.iter().try_for_each(|(at, piece)| file.write_all_at(piece, *at))?;
+                OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path)?;
+                let inode = disk.created(&path)?;
+                let content = disk.content(inode)?;
+                content.set_length(*length)?;
+                pieces.iter().try_for_each(|(at, piece)| content.write(piece, *at))?;
             }
-            Ok(())
+            disk.sync_all()
         })
     }
 }

@@ -13,7 +13,9 @@
 
 mod allocator;
 mod code_pages;
+mod content;
 mod context;
+mod descriptors;
 mod disk;
 mod files;
 mod hooks;
@@ -28,7 +30,7 @@ use std::time::Duration;
 
 pub(crate) use allocator::bypass_arena;
 pub(crate) use disk::{CONTAINER, DiskId, DiskStats, LOG, Power, ReadFault, create as create_disk};
-pub(crate) use hooks::cpu_seconds_of_children;
+pub(crate) use hooks::{cpu_seconds_of_children, fork_and_wait};
 pub(crate) use image::Image;
 pub(crate) use scheduler::Pid;
 pub(crate) use timers::after;
@@ -37,7 +39,6 @@ pub(crate) use timers::after;
 /// thread uses the replaced functions. The other threads stop when `main` returns.
 pub(crate) fn run<T>(seed: u64, main: impl FnOnce() -> T) -> T {
     hooks::limit_cpu_time();
-    code_pages::use_huge_pages();
     if let Err(error) = allocator::map_arena() {
         scheduler::die(&format!("reserving memory: {error}"));
     }
@@ -48,13 +49,20 @@ pub(crate) fn run<T>(seed: u64, main: impl FnOnce() -> T) -> T {
     result
 }
 
-/// Makes this program's memory addresses the same in each run. Must be called before anything else.
-pub(crate) fn fix_addresses() {
-    if let Err(error) = hooks::fix_addresses() {
-        eprintln!(
-            "memory addresses are random, so two runs with the same seed may differ: {error}"
-        );
-    }
+/// Does the work that all seeds have in common. Must be called before anything else, because it may
+/// restart the program. Later calls do nothing.
+pub(crate) fn prepare() {
+    static ONCE: std::sync::Once = std::sync::Once::new();
+    ONCE.call_once(|| {
+        if let Err(error) = hooks::fix_addresses() {
+            eprintln!(
+                "memory addresses are random, so two runs with the same seed may differ: {error}"
+            );
+        }
+        code_pages::use_huge_pages();
+        // openraft uses these histograms. The first one computes 25 MB of tables.
+        drop(base2histogram::Histogram::<()>::new());
+    });
 }
 
 /// Time since the start of the simulation.

@@ -61,6 +61,14 @@ real! {
     sched_yield() -> c_int;
     getrandom(bytes: *mut c_void, length: size_t, flags: u32) -> ssize_t;
     open64(path: *const c_char, flags: c_int, mode: u32) -> c_int;
+    read(file: c_int, bytes: *mut c_void, length: size_t) -> ssize_t;
+    readv(file: c_int, slices: *const libc::iovec, count: c_int) -> ssize_t;
+    writev(file: c_int, slices: *const libc::iovec, count: c_int) -> ssize_t;
+    copy_file_range(
+        file: c_int, from: *mut i64, target: c_int, to: *mut i64, length: size_t, flags: u32
+    ) -> ssize_t;
+    lseek64(file: c_int, offset: i64, whence: c_int) -> i64;
+    flock(file: c_int, operation: c_int) -> c_int;
     write(file: c_int, bytes: *const c_void, length: size_t) -> ssize_t;
     pwrite64(file: c_int, bytes: *const c_void, length: size_t, offset: i64) -> ssize_t;
     ftruncate64(file: c_int, length: i64) -> c_int;

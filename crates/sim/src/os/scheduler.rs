@@ -12,6 +12,7 @@ use std::fs::File;
 use std::io::Write;
 
 use super::context::Context;
+use super::descriptors::OpenFile;
 use super::disk::{Disk, DiskId};
 use super::random::Random;
 use super::real;
@@ -113,6 +114,8 @@ pub(super) struct State {
     pub(super) random: Random,
     pub(super) trace: Trace,
     pub(super) disks: Vec<Disk>,
+    /// Open files on simulated disks, by their descriptor.
+    pub(super) descriptors: Vec<Option<OpenFile>>,
     pub(super) timers: Timers,
     threads: Vec<Thread>,
     /// Threads that have not exited, in the order in which they were started.
@@ -124,6 +127,8 @@ pub(super) struct State {
     processes: Vec<Process>,
     waits: u64,
     ready: Vec<ThreadId>,
+    /// Contexts of threads that have ended.
+    spare: Vec<&'static Context>,
 }
 
 struct Shared(UnsafeCell<Option<State>>);
@@ -180,6 +185,7 @@ pub(super) fn begin(seed: u64) {
         random: Random::new(seed),
         trace: Trace::default(),
         disks: Vec::new(),
+        descriptors: Vec::new(),
         timers: Timers::default(),
         threads: Vec::new(),
         live: Vec::new(),
@@ -188,6 +194,7 @@ pub(super) fn begin(seed: u64) {
         processes: Vec::new(),
         waits: 0,
         ready: Vec::new(),
+        spare: Vec::new(),
     };
     let pid = state.add_process(None);
     let me = state.add_thread(pid, Context::current());
@@ -431,12 +438,16 @@ pub(super) fn spawn(parent: ThreadId, main: impl FnOnce() + 'static) -> ThreadId
     let chosen = STARTS_IN.get();
     with(|state| {
         let me = ThreadId(state.threads.len());
-        let context = Context::new(Box::new(move || {
+        let main = Box::new(move || {
             ME.set(me.0);
             main();
             exit(me);
-        }));
-        let context = context.unwrap_or_else(|error| die(&format!("starting a thread: {error}")));
+        });
+        let context = match state.spare.pop() {
+            Some(spare) => spare.reuse(main),
+            None => Context::new(main)
+                .unwrap_or_else(|error| die(&format!("starting a thread: {error}"))),
+        };
         state.add_thread(chosen.unwrap_or_else(|| state.process_of(parent)), context)
     })
 }
@@ -445,6 +456,8 @@ pub(super) fn spawn(parent: ThreadId, main: impl FnOnce() + 'static) -> ThreadId
 fn exit(me: ThreadId) {
     with(|state| {
         state.live.retain(|id| *id != me);
+        // No thread can be started before this one has switched to another.
+        state.spare.extend(Some(state.threads[me.0].context).filter(|it| it.is_reusable()));
         state.due.pop();
         state.addresses.pop();
         for id in &state.live {
