@@ -1,7 +1,7 @@
 //! Runs each simulation in a new process, so that simulations do not share any global state.
 //!
-//! Starting the program takes about 50 ms, mostly for [`os::prepare`]. A launcher is a process that
-//! has done this once. It reads one line of arguments at a time, and forks to run the simulation.
+//! A launcher is a process that calls [`os::prepare`] once for many simulations. It reads one line
+//! of arguments at a time, and forks to run the simulation.
 
 use std::io::{self, BufRead, BufReader, Write};
 use std::path::PathBuf;

@@ -1,7 +1,7 @@
 //! Bytes of a simulated file.
 //!
-//! They stay in this program's memory, because the system calls for a real file would take a sixth
-//! of the simulation's time. The real file has only the name and the length, which `stat` reports.
+//! They stay in this program's memory, which saves a system call for each read and write. The real
+//! file has only the name and the length, which `stat` reports.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -71,7 +71,7 @@ impl Content {
         done
     }
 
-    /// Returns a copy of a page, without its bytes from the file offset `end` on.
+    /// Returns a copy of a page, truncated at the file offset `end`.
     pub(super) fn page(&self, page: u64, end: u64) -> Vec<u8> {
         let length = PAGE.min(end.saturating_sub(page * PAGE)) as usize;
         self.pages.get(&page).map_or_else(|| vec![0; length], |bytes| bytes[..length].to_vec())
@@ -108,7 +108,7 @@ impl Content {
         }
     }
 
-    /// Returns those of the pages that are not holes. A container file can have a hole of 64 GiB.
+    /// Returns the allocated pages in this range. A container file can have a hole of 64 GiB.
     pub(super) fn data_pages(&self, pages: Range<u64>) -> Vec<u64> {
         let pages = pages.start..pages.end.max(pages.start);
         self.pages.range(pages).map(|(page, _)| *page).collect()
