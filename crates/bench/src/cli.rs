@@ -24,10 +24,10 @@ pub(crate) struct Cli {
     /// Duration of a round. Rounds with large objects take twice as long
     #[arg(long, default_value_t = 1000, value_parser = value_parser!(u64).range(1..))]
     pub(crate) milliseconds: u64,
-    /// Number of rounds of each small operation, for Trioxide and the bare server
+    /// Number of rounds of each small operation. Other stores get one round
     #[arg(long, default_value_t = 3, value_parser = value_parser!(u32).range(1..))]
     pub(crate) rounds: u32,
-    /// Number of rounds of each large operation, for Trioxide and the bare server
+    /// Number of rounds of each large operation. Other stores get one round
     #[arg(long, default_value_t = 1, value_parser = value_parser!(u32).range(1..))]
     pub(crate) large_rounds: u32,
     /// Number of small objects that GET, HEAD and LIST choose from
