@@ -1,16 +1,23 @@
 //! Tests of the page cache and of reused read buffers.
 
+use std::io::IoSliceMut;
+
 use rustix::io::{ReadWriteFlags, preadv2};
 
 use super::rig::*;
 
-/// Returns whether a byte in the middle of a block's first extent is in the page cache.
+/// Returns whether a block's first extent is in the page cache.
+///
+/// A miss starts a disk read, which can finish soon enough to look like a hit. One hit is therefore
+/// not enough.
 fn is_cached(node: &Node, local: u64) -> bool {
     let container = node.datanode.inner().store.get(CONTAINER).expect("a container");
     let extent = container.lookup(local).expect("readable").expect("a row").extents[0];
-    let at = extent.payload() + u64::from(extent.length) / 2;
     let file = std::fs::File::open(node.data_file()).expect("opens");
-    preadv2(&file, &mut [std::io::IoSliceMut::new(&mut [0])], at, ReadWriteFlags::NOWAIT) == Ok(1)
+    (1..12).all(|part| {
+        let at = extent.payload() + u64::from(extent.length) / 12 * part;
+        preadv2(&file, &mut [IoSliceMut::new(&mut [0])], at, ReadWriteFlags::NOWAIT) == Ok(1)
+    })
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
