@@ -19,9 +19,9 @@ use crate::audit::AuditSink;
 use crate::authenticator::{Authentication, Authenticator};
 use crate::config::Config;
 use crate::iam::IamEndpoint;
+use crate::md5_lanes::Md5Lanes;
 use crate::memory::{MemoryPool, MemoryReservation, MemoryUser, upload_needs};
 use crate::owner_cache::OwnerCache;
-use crate::parallel_md5::SpareCores;
 use crate::rejections::no_such_bucket;
 use crate::request_body::RequestBody;
 use crate::upload_cache::UploadCache;
@@ -45,7 +45,7 @@ pub(crate) struct Shared {
     pub(crate) memory: Arc<MemoryPool>,
     /// Memory for responses.
     pub(crate) response_memory: Arc<MemoryPool>,
-    pub(crate) spare_cores: SpareCores,
+    pub(crate) md5_lanes: Md5Lanes,
     pub(crate) uploads: UploadCache,
     pub(crate) owners: OwnerCache,
     pub(crate) audit: Arc<dyn AuditSink>,

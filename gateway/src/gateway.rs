@@ -18,9 +18,9 @@ use crate::context::Shared;
 use crate::data::{MemoryPool, UploadCache};
 use crate::iam::IamEndpoint;
 use crate::layers::ReadyCheck;
+use crate::md5_lanes::Md5Lanes;
 use crate::owner_cache::OwnerCache;
 use crate::ozone::{OzoneConfig, OzoneListeners};
-use crate::parallel_md5::SpareCores;
 
 /// Serves S3 over HTTP. A restart loses no state except access logs that have not been delivered
 /// yet.
@@ -77,7 +77,7 @@ impl Gateway {
             website_domains: Addressing::new(&config.website_domains),
             memory: MemoryPool::new(config.upload_memory),
             response_memory: MemoryPool::new(config.response_memory),
-            spare_cores: SpareCores::default(),
+            md5_lanes: Md5Lanes::default(),
             uploads: UploadCache::default(),
             owners: OwnerCache::default(),
             host_id: format!("{:032x}", entropy.u128()),

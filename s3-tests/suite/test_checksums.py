@@ -4,6 +4,7 @@ write."""
 import base64
 import hashlib
 import os
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -70,7 +71,7 @@ def test_an_invalid_checksum_is_refused(s3, send, bucket, headers, code):
     assert absent(s3, bucket, "k")
 
 
-@pytest.mark.parametrize("length", [4 << 20, (5 << 20) + 77])
+@pytest.mark.parametrize("length", [256 << 10, 4 << 20, (5 << 20) + 77])
 def test_the_md5_of_a_large_body_is_checked_although_another_thread_calculates_it(
     s3, send, bucket, length
 ):
@@ -83,6 +84,17 @@ def test_the_md5_of_a_large_body_is_checked_although_another_thread_calculates_i
     assert absent(s3, bucket, "k")
     assert put(content_md5(body)).status == 200
     assert s3.head_object(Bucket=bucket, Key="k")["ETag"] == f'"{hashlib.md5(body).hexdigest()}"'
+
+
+def test_concurrent_uploads_get_their_own_etags(s3, bucket):
+    bodies = [os.urandom((256 << 10) + 100_003 * number) for number in range(20)]
+
+    def put(body):
+        return s3.put_object(Bucket=bucket, Key=str(len(body)), Body=body)["ETag"]
+
+    with ThreadPoolExecutor(len(bodies)) as pool:
+        etags = list(pool.map(put, bodies))
+    assert etags == [f'"{hashlib.md5(body).hexdigest()}"' for body in bodies]
 
 
 def test_a_right_md5_is_accepted(send, bucket):

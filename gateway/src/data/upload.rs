@@ -320,24 +320,26 @@ pub(crate) async fn receive(
     mut decoder: BodyDecoder,
     sink: &mut BlockSink,
 ) -> Result<(BodySummary, Vec<CommittedBlock>), S3Error> {
-    let mut md5 = sink.shared.spare_cores.take_md5(&mut decoder, body.length().unwrap_or_default());
+    let lane = sink.shared.md5_lanes.take(body.length().unwrap_or_default());
+    let mut md5 = lane.and_then(|lane| Some((lane, decoder.take_md5()?)));
     while let Some(bytes) = body.next().await? {
         decoder.push(bytes);
         while let Some(data) = decoder.pull()? {
-            if let Some(md5) = &mut md5 {
-                md5.update(data.clone()).await?;
+            if let Some((lane, _)) = &mut md5 {
+                lane.update(data.clone()).await;
             }
             sink.write(data).await?;
         }
     }
-    if let Some(md5) = md5 {
-        md5.finish(&mut decoder).await?;
-    }
     // Validate the body before the last block is committed, so that an invalid body causes no more
     // work for the datanodes.
-    let summary = decoder.finish()?;
+    let mut summary = decoder.finish()?;
     let is_encrypted = sink.sealer.is_some();
     let blocks = sink.finish().await?;
+    // The MD5 comes last, because other uploads may hash this lane's data during the sync.
+    if let Some((lane, check)) = md5 {
+        summary.md5 = Some(check.verify(lane.finish().await)?);
+    }
     // The decoder and the block writers count the same bytes in this process. A difference means
     // that coalescing or a retry has lost or repeated bytes, so the object must not be committed.
     let stored: u64 = blocks.iter().map(|block| block.length).sum();

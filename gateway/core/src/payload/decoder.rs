@@ -22,6 +22,26 @@ pub struct BodySummary {
     pub stored: Option<Checksum>,
 }
 
+/// Compares the MD5 of a body with the request's `Content-MD5`, if it has one.
+#[derive(Debug)]
+#[must_use = "without this check, any `Content-MD5` is accepted"]
+pub struct Md5Check(Option<Md5>);
+
+impl Md5Check {
+    /// Returns `found`, or `BadDigest` if the client sent another MD5.
+    pub fn verify(self, found: Md5) -> Result<Md5, S3Error> {
+        match self.0 {
+            Some(expected) if expected != found => Err(S3Error::with_message(
+                S3ErrorCode::BadDigest,
+                "The Content-MD5 you specified did not match what we received.",
+            )
+            .field("ExpectedDigest", base64_encode(&expected.0))
+            .field("CalculatedDigest", base64_encode(&found.0))),
+            Some(_) | None => Ok(found),
+        }
+    }
+}
+
 /// Decodes a body. [`Self::push`] adds data from the connection, and [`Self::pull`] returns the
 /// object's data.
 pub struct BodyDecoder {
@@ -31,7 +51,6 @@ pub struct BodyDecoder {
     length: u64,
     limit: u64,
     md5: Option<Md5Hasher>,
-    is_md5_taken: bool,
     /// Hash of the whole body, if the signature covers it.
     sha256: Option<Context>,
     checksum: Option<ChecksumHasher>,
@@ -87,7 +106,6 @@ impl BodyDecoder {
             length: 0,
             limit,
             md5: wants_md5.then(Md5Hasher::default),
-            is_md5_taken: false,
             sha256: signed_hash.then(|| Context::new(&SHA256)),
             checksum: separate.map(ChecksumHasher::new),
             stored: plan.stored.filter(|stored| Some(*stored) != checksum).map(ChecksumHasher::new),
@@ -130,17 +148,10 @@ impl BodyDecoder {
         Ok(Some(data))
     }
 
-    /// Leaves the MD5 to the caller, who must hash all data from [`Self::pull`] and then call
-    /// [`Self::return_md5`]. Returns `None` if the body needs no MD5.
-    pub fn take_md5(&mut self) -> Option<Md5Hasher> {
-        self.is_md5_taken |= self.md5.is_some();
-        self.md5.take()
-    }
-
-    /// Takes back the hasher from [`Self::take_md5`].
-    pub fn return_md5(&mut self, md5: Md5Hasher) {
-        self.is_md5_taken = false;
-        self.md5 = Some(md5);
+    /// Leaves the MD5 to the caller, who must hash all data from [`Self::pull`], verify the result,
+    /// and add it to the summary. Returns `None` if the body needs no MD5.
+    pub fn take_md5(&mut self) -> Option<Md5Check> {
+        self.md5.take().map(|_| Md5Check(self.plan.content_md5))
     }
 
     /// Checks that the body was complete, and compares its length and hashes with those that the
@@ -153,19 +164,8 @@ impl BodyDecoder {
         if self.plan.length.is_some_and(|length| length != self.length) {
             return Err(S3ErrorCode::IncompleteBody.into());
         }
-        // Without its hasher, the decoder would accept any `Content-MD5`.
-        assert!(!self.is_md5_taken, "the MD5 must be returned before the body is checked");
-        let md5 = self.md5.map(Md5Hasher::finish);
-        if let (Some(expected), Some(found)) = (self.plan.content_md5, md5)
-            && expected != found
-        {
-            return Err(S3Error::with_message(
-                S3ErrorCode::BadDigest,
-                "The Content-MD5 you specified did not match what we received.",
-            )
-            .field("ExpectedDigest", base64_encode(&expected.0))
-            .field("CalculatedDigest", base64_encode(&found.0)));
-        }
+        let check = Md5Check(self.plan.content_md5);
+        let md5 = self.md5.map(|hasher| check.verify(hasher.finish())).transpose()?;
         let sha256 = self.sha256.map(Context::finish);
         if let (PayloadMode::Hash(expected), Some(found)) = (self.plan.mode, &sha256)
             && !bool::from(expected.as_slice().ct_eq(found.as_ref()))

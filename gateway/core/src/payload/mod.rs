@@ -11,7 +11,7 @@ mod hashers;
 mod plan;
 
 pub use chunked::ChunkDecoder;
-pub use decoder::{BodyDecoder, BodySummary};
+pub use decoder::{BodyDecoder, BodySummary, Md5Check};
 pub use hashers::Md5Hasher;
 pub use plan::{
     ChecksumSource, EtagDigest, ExpectedChecksum, PayloadPlan, parse_checksum_algorithm,
