@@ -86,6 +86,10 @@ pub(crate) enum ServerKind {
     GarageCluster,
     /// MinIO, if `minio` is on the PATH
     Minio,
+    /// versitygw, which does not sync, if `versitygw` is on the PATH
+    Versitygw,
+    /// Ceph with one monitor, one OSD and one gateway, if `radosgw` is on the PATH
+    Ceph,
 }
 
 impl ServerKind {

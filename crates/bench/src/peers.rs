@@ -1,4 +1,4 @@
-//! Other S3 servers, configured to sync each write before they reply.
+//! Other S3 servers, configured to sync each write before they reply, if they can.
 
 use std::process::Command;
 use std::time::Duration;
@@ -22,6 +22,56 @@ pub(crate) async fn minio(cli: &Cli) -> Result<Server, BenchError> {
     command.args(["server", "data", "--certs-dir", "certs", "--address", &server.target.host]);
     command.env("MINIO_ROOT_USER", ACCESS_KEY).env("MINIO_ROOT_PASSWORD", SECRET_KEY);
     server.spawn(command.env("MINIO_BROWSER", "off").env("MINIO_UPDATE", "off"))?;
+    server.wait_until_writable().await
+}
+
+/// Starts versitygw, which stores each object as a file and never syncs.
+pub(crate) async fn versitygw(cli: &Cli) -> Result<Server, BenchError> {
+    let mut server = Server::new(cli)?;
+    let mut command = Command::new("versitygw");
+    command.args(["--port", &server.target.host, "--keep-alive", "--quiet", "posix", "."]);
+    server.spawn(command.env("ROOT_ACCESS_KEY", ACCESS_KEY).env("ROOT_SECRET_KEY", SECRET_KEY))?;
+    server.wait_until_writable().await
+}
+
+/// Starts Ceph with one copy of the data. The OSD stores it in a sparse file, and always syncs.
+pub(crate) async fn ceph(cli: &Cli) -> Result<Server, BenchError> {
+    const CLUSTER_ID: &str = "00000000-0000-4000-8000-000000000001";
+    let mut server = Server::new(cli)?;
+    let (folder, monitor) = (server.folder.clone(), free_address()?);
+    let (root, s3) = (folder.display(), &server.target.host);
+    let config = format!(
+        "[global]\nfsid = {CLUSTER_ID}\nmon_host = v2:{monitor}\npublic_addr = 127.0.0.1\n\
+         auth_cluster_required = none\nauth_service_required = none\nauth_client_required = none\n\
+         ms_mon_client_mode = crc\nms_bind_msgr1 = false\nadmin_socket =\nlog_file = {root}/log\n\
+         run_dir = {root}\ncrash_dir = {root}\nmon_cluster_log_file = {root}/cluster.log\n\
+         mon_data = {root}/mon\nmon_data_avail_crit = 0\nosd_data = {root}/osd\n\
+         osd_pool_default_size = 1\nosd_pool_default_pg_num = 8\nosd_crush_chooseleaf_type = 0\n\
+         rgw_data = {root}\nrgw_frontends = beast endpoint={s3}\n"
+    );
+    let (path, osd) = (folder.join("ceph.conf"), folder.join("osd"));
+    std::fs::write(&path, config).map_err(BenchError::file("writing", &path))?;
+    std::fs::create_dir(&osd).map_err(BenchError::file("creating", &osd))?;
+    let command = |line: &str| {
+        let mut words = line.split(' ');
+        let mut command = Command::new(words.next().unwrap_or_default());
+        command.args(words).current_dir(&folder).env("CEPH_CONF", &path);
+        command
+    };
+    output(&mut command(&format!(
+        "monmaptool --create --addv a [v2:{monitor}] --fsid {CLUSTER_ID} monmap"
+    )))?;
+    output(&mut command("ceph-mon --id a --mkfs --monmap monmap"))?;
+    server.spawn(&mut command(&format!("ceph-mon --id a -f --public-addrv [v2:{monitor}]")))?;
+    output(&mut command("ceph --connect-timeout 60 osd create"))?;
+    output(&mut command("ceph-osd --id 0 --mkfs"))?;
+    server.spawn(&mut command("ceph-osd --id 0 -f"))?;
+    // This command waits forever if the OSD does not start.
+    output(&mut command(&format!(
+        "timeout 120 radosgw-admin user create --uid bench --display-name bench \
+         --access-key {ACCESS_KEY} --secret-key {SECRET_KEY}"
+    )))?;
+    server.spawn(&mut command("radosgw -f"))?;
     server.wait_until_writable().await
 }
 

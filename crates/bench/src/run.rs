@@ -140,6 +140,8 @@ async fn measure_peers(cli: &Cli, events: &Events, report: &mut Report<'_>) {
         (ServerKind::Garage, "Garage", "garage"),
         (ServerKind::GarageCluster, "Garage", "garage"),
         (ServerKind::Minio, "MinIO", "minio"),
+        (ServerKind::Versitygw, "versitygw, no sync", "versitygw"),
+        (ServerKind::Ceph, "Ceph RGW", "radosgw"),
     ] {
         if !cli.starts(kind) {
             continue;
@@ -154,6 +156,8 @@ async fn measure_peers(cli: &Cli, events: &Events, report: &mut Report<'_>) {
                 ServerKind::Seaweedfs => peers::seaweedfs(cli).await,
                 ServerKind::Garage => peers::garage(cli, 1).await,
                 ServerKind::GarageCluster => peers::garage(cli, 3).await,
+                ServerKind::Versitygw => peers::versitygw(cli).await,
+                ServerKind::Ceph => peers::ceph(cli).await,
                 _ => peers::minio(cli).await,
             }
         };
