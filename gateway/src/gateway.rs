@@ -77,7 +77,7 @@ impl Gateway {
             website_domains: Addressing::new(&config.website_domains),
             memory: MemoryPool::new(config.upload_memory),
             response_memory: MemoryPool::new(config.response_memory),
-            md5_lanes: Md5Lanes::default(),
+            md5_lanes: Md5Lanes::new(config.upload_memory / 4),
             uploads: UploadCache::default(),
             owners: OwnerCache::default(),
             host_id: format!("{:032x}", entropy.u128()),

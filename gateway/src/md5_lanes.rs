@@ -2,16 +2,18 @@
 //!
 //! MD5 is the slowest step of an upload, and one message cannot be split. However, the SIMD lanes
 //! of a core hash eight messages in about the time of one. Each upload therefore takes a lane and
-//! queues its data there. A group of lanes starts its thread only when one lane is due, which gives
-//! the others time to fill.
+//! queues its data there. A lane is *due* when its queue is long or its upload has ended. Only then
+//! does the group of lanes start its thread, so the other lanes have time to fill.
 //!
-//! The thread hashes the data that is there, so an upload never waits for another client.
+//! The thread hashes only data that has arrived. It never waits for a client to send more.
 
 use std::collections::VecDeque;
 use std::num::NonZero;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use gateway_core::{S3Error, S3ErrorCode};
 use md5_many::{Md5Many, Md5State};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
@@ -26,32 +28,32 @@ const MAX_LANES: usize = 64;
 /// Number of bytes that each lane hashes in one step. Smaller pieces are copied, because each piece
 /// can keep a whole read buffer in memory.
 const CHUNK: usize = 32 << 10;
-/// A lane with more chunks than this is due.
+/// Number of chunks that a lane may queue before it is due.
 const DUE_CHUNKS: usize = (1 << 20) / CHUNK;
-/// Replaces [`DUE_CHUNKS`] for the only upload of a group, which gains nothing by waiting.
+/// Number of chunks that the only lane of a group may queue before it is due. It is lower, because
+/// this lane gains nothing by waiting.
 const DUE_CHUNKS_ALONE: usize = DUE_CHUNKS / 4;
-/// An upload waits when its lane has this many chunks.
+/// Number of chunks in a lane at which its upload waits.
 const MAX_CHUNKS: usize = 2 * DUE_CHUNKS;
-/// An upload waits when its group has this many chunks. This bounds their memory, which the upload
-/// memory pool does not count.
-const MAX_GROUP_CHUNKS: usize = WIDTH * MAX_CHUNKS;
 
-/// All lanes of a gateway: one group for every two cores.
+/// All lanes of a gateway.
 #[derive(Debug)]
 pub(crate) struct Md5Lanes(Vec<Arc<Group>>);
 
-impl Default for Md5Lanes {
-    fn default() -> Self {
+impl Md5Lanes {
+    /// Creates at most one group for every two cores. Together, they queue about `memory` bytes at
+    /// most, which the upload memory pool does not count.
+    pub(crate) fn new(memory: usize) -> Self {
         let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
         // Without wide registers, uploads that share a thread would only slow each other down.
         let capacity = if Md5Many::new().lanes() >= WIDTH { MAX_LANES } else { 1 };
-        Self::new((cores / 2).max(1), capacity)
+        let max_chunks = (capacity.min(WIDTH) * MAX_CHUNKS).min(memory / CHUNK).max(1);
+        let groups = (memory / CHUNK / max_chunks).min(cores / 2).max(1);
+        Self::with_groups(groups, capacity, max_chunks)
     }
-}
 
-impl Md5Lanes {
-    fn new(groups: usize, capacity: usize) -> Self {
-        let group = || Arc::new(Group { capacity, state: Mutex::default() });
+    fn with_groups(groups: usize, capacity: usize, max_chunks: usize) -> Self {
+        let group = || Arc::new(Group { capacity, max_chunks, state: Mutex::default() });
         Self(std::iter::repeat_with(group).take(groups).collect())
     }
 
@@ -72,6 +74,8 @@ impl Md5Lanes {
 struct Group {
     /// Maximum number of lanes.
     capacity: usize,
+    /// Number of chunks in all lanes at which an upload waits.
+    max_chunks: usize,
     state: Mutex<GroupState>,
 }
 
@@ -80,6 +84,8 @@ struct GroupState {
     lanes: VecDeque<Lane>,
     next_id: u64,
     is_running: bool,
+    /// Whether the thread has panicked. The group then accepts no more uploads.
+    has_failed: bool,
 }
 
 #[derive(Debug)]
@@ -96,8 +102,18 @@ struct Lane {
 }
 
 impl GroupState {
-    fn lane(&mut self, id: u64) -> Option<&mut Lane> {
-        self.lanes.iter_mut().find(|lane| lane.id == id)
+    /// Records that the first chunk of a lane has been hashed, and gives the other lanes a turn.
+    /// Does nothing if the upload has ended in the meantime.
+    fn advance(&mut self, id: u64, md5: Md5State) {
+        let position = self.lanes.iter().position(|lane| lane.id == id);
+        let Some(mut lane) = position.and_then(|at| self.lanes.remove(at)) else { return };
+        lane.md5 = md5;
+        lane.chunks.pop_front();
+        lane.is_due &= !lane.chunks.is_empty();
+        if lane.wake_at.take_if(|length| lane.chunks.len() <= *length).is_some() {
+            lane.progress.notify_one();
+        }
+        self.lanes.push_back(lane);
     }
 
     fn chunks(&self) -> usize {
@@ -105,14 +121,15 @@ impl GroupState {
     }
 
     fn own_lane(&mut self, hasher: &LaneHasher) -> &mut Lane {
-        self.lane(hasher.id).expect("a lane exists until its hasher is dropped")
+        let lane = self.lanes.iter_mut().find(|lane| lane.id == hasher.id);
+        lane.expect("a lane exists until its hasher is dropped")
     }
 }
 
 impl Group {
     fn take(self: &Arc<Self>) -> Option<LaneHasher> {
         let mut state = self.state.lock();
-        if state.lanes.len() == self.capacity {
+        if state.lanes.len() == self.capacity || state.has_failed {
             return None;
         }
         let (id, progress) = (state.next_id, Arc::new(Notify::new()));
@@ -128,6 +145,13 @@ impl Group {
         Some(LaneHasher { group: Arc::clone(self), id, progress, partial: Vec::new() })
     }
 
+    /// Fails the uploads of this group, which would otherwise wait forever.
+    fn fail(&self) {
+        let mut state = self.state.lock();
+        state.has_failed = true;
+        state.lanes.iter().for_each(|lane| lane.progress.notify_one());
+    }
+
     /// Hashes chunks until no lane is due. Blocks the calling thread.
     fn run(&self) {
         let engine = Md5Many::new();
@@ -136,16 +160,12 @@ impl Group {
         loop {
             let mut state = self.state.lock();
             for (id, md5) in ids.drain(..).zip(&md5s) {
-                // The upload may have ended in the meantime.
-                if let Some(lane) = state.lane(id) {
-                    lane.advance(*md5);
-                }
+                state.advance(id, *md5);
             }
             if !state.lanes.iter().any(|lane| lane.is_due) {
                 state.is_running = false;
                 return;
             }
-            state.lanes.rotate_left(1);
             let lanes = |is_due| state.lanes.iter().filter(move |lane| lane.is_due == is_due);
             let ready = lanes(true).chain(lanes(false));
             let ready = ready.filter_map(|lane| Some((lane, lane.chunks.front()?)));
@@ -174,18 +194,6 @@ fn hash(engine: Md5Many, md5s: &mut [Md5State; WIDTH], chunks: &[Bytes]) {
     }
 }
 
-impl Lane {
-    /// Records that the first chunk has been hashed.
-    fn advance(&mut self, md5: Md5State) {
-        self.md5 = md5;
-        self.chunks.pop_front();
-        self.is_due &= !self.chunks.is_empty();
-        if self.wake_at.take_if(|length| self.chunks.len() <= *length).is_some() {
-            self.progress.notify_one();
-        }
-    }
-}
-
 /// Calculates the MD5 of one upload. Dropping it frees its lane.
 #[derive(Debug)]
 pub(crate) struct LaneHasher {
@@ -198,18 +206,19 @@ pub(crate) struct LaneHasher {
 
 impl LaneHasher {
     /// Adds the next bytes. Waits if the thread is too far behind.
-    pub(crate) async fn update(&mut self, mut data: Bytes) {
+    pub(crate) async fn update(&mut self, mut data: Bytes) -> Result<(), S3Error> {
         while let Some(chunk) = self.next_chunk(&mut data) {
             if let Some(length) = self.push(chunk) {
-                self.hash_down_to(length).await;
+                self.hash_down_to(length).await?;
             }
         }
+        Ok(())
     }
 
-    pub(crate) async fn finish(self) -> Md5 {
-        let mut md5 = self.hash_down_to(0).await;
+    pub(crate) async fn finish(self) -> Result<Md5, S3Error> {
+        let mut md5 = self.hash_down_to(0).await?;
         md5.update(&self.partial);
-        Md5(md5.finalize())
+        Ok(Md5(md5.finalize()))
     }
 
     /// Splits off a whole chunk. If there are too few bytes, keeps them for the next call.
@@ -234,7 +243,7 @@ impl LaneHasher {
         let lane = state.own_lane(self);
         lane.chunks.push_back(chunk);
         let length = lane.chunks.len();
-        let is_group_full = state.chunks() >= MAX_GROUP_CHUNKS;
+        let is_group_full = state.chunks() >= self.group.max_chunks;
         if length > limit {
             self.make_due(state);
         }
@@ -242,13 +251,16 @@ impl LaneHasher {
     }
 
     /// Waits until the lane has at most `length` chunks, and returns its state.
-    async fn hash_down_to(&self, length: usize) -> Md5State {
+    async fn hash_down_to(&self, length: usize) -> Result<Md5State, S3Error> {
         loop {
             {
                 let mut state = self.group.state.lock();
+                if state.has_failed {
+                    return Err(S3ErrorCode::InternalError.into());
+                }
                 let lane = state.own_lane(self);
                 if lane.chunks.len() <= length {
-                    return lane.md5;
+                    return Ok(lane.md5);
                 }
                 lane.wake_at = Some(length);
                 self.make_due(state);
@@ -263,7 +275,11 @@ impl LaneHasher {
         if !std::mem::replace(&mut state.is_running, true) {
             drop(state);
             let group = Arc::clone(&self.group);
-            tokio::task::spawn_blocking(move || group.run());
+            tokio::task::spawn_blocking(move || {
+                if catch_unwind(AssertUnwindSafe(|| group.run())).is_err() {
+                    group.fail();
+                }
+            });
         }
     }
 }
@@ -276,6 +292,9 @@ impl Drop for LaneHasher {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
+    use futures_util::FutureExt;
     use md5::Digest;
 
     use super::*;
@@ -295,6 +314,10 @@ mod tests {
         Md5(md5::Md5::digest(data).into())
     }
 
+    fn new_lanes(groups: usize, capacity: usize) -> Md5Lanes {
+        Md5Lanes::with_groups(groups, capacity, WIDTH * MAX_CHUNKS)
+    }
+
     fn take(lanes: &Md5Lanes) -> LaneHasher {
         lanes.take(MIN_BODY).expect("a free lane")
     }
@@ -305,17 +328,21 @@ mod tests {
 
     #[tokio::test]
     async fn the_first_upload_that_finishes_hashes_the_data_of_the_others() {
-        let lanes = Md5Lanes::new(1, WIDTH);
+        let lanes = new_lanes(1, WIDTH);
         for count in 1..=WIDTH {
             let mut uploads = Vec::new();
             for i in 0..count {
                 let (mut hasher, data) = (take(&lanes), noise(i, (i + 1) * CHUNK + 9 * i));
-                hasher.update(data.clone()).await;
+                hasher.update(data.clone()).await.expect("no failure");
                 assert_eq!(queued(&hasher), i + 1);
                 uploads.push((hasher, data));
             }
             while let Some((hasher, data)) = uploads.pop() {
-                assert_eq!(hasher.finish().await, reference(&data), "with {count} uploads");
+                assert_eq!(
+                    hasher.finish().await.expect("no failure"),
+                    reference(&data),
+                    "with {count} uploads"
+                );
                 assert!(uploads.iter().all(|(other, _)| queued(other) == 0));
             }
         }
@@ -325,7 +352,7 @@ mod tests {
     async fn uploads_that_come_and_go_get_their_own_md5() {
         const PIECES: [usize; WIDTH] =
             [63, 1000, 8192, CHUNK - 1, CHUNK, CHUNK + 1, 99_999, 1 << 22];
-        let lanes = Arc::new(Md5Lanes::new(1, MAX_LANES));
+        let lanes = Arc::new(new_lanes(1, MAX_LANES));
         let client = |(number, piece): (usize, usize)| {
             let lanes = Arc::clone(&lanes);
             tokio::spawn(async move {
@@ -334,12 +361,16 @@ mod tests {
                 {
                     let (mut hasher, data) = (take(&lanes), all.slice(..length));
                     for bytes in data.chunks(piece) {
-                        hasher.update(data.slice_ref(bytes)).await;
+                        hasher.update(data.slice_ref(bytes)).await.expect("no failure");
                         assert!(queued(&hasher) < MAX_CHUNKS);
                     }
                     // Some clients disconnect while their data is being hashed.
                     if (number + round) % 3 != 0 {
-                        assert_eq!(hasher.finish().await, reference(&data), "{piece}, {length}");
+                        assert_eq!(
+                            hasher.finish().await.expect("no failure"),
+                            reference(&data),
+                            "{piece}, {length}"
+                        );
                     }
                 }
             })
@@ -349,31 +380,59 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_stalled_client_delays_no_other_upload() {
-        let lanes = Md5Lanes::new(1, WIDTH);
-        let (mut stalled, mut hasher, data) = (take(&lanes), take(&lanes), noise(1, 3 << 20));
-        stalled.update(data.slice(..CHUNK + 1)).await;
-        hasher.update(data.clone()).await;
-        assert_eq!(hasher.finish().await, reference(&data));
+    async fn stalled_clients_that_fill_the_group_do_not_stop_another_upload() {
+        let (lanes, data) = (Md5Lanes::with_groups(1, MAX_LANES, 21), noise(1, 3 << 20));
+        let mut uploads: Vec<_> = (0..11).map(|_| take(&lanes)).collect();
+        for stalled in &mut uploads[..10] {
+            stalled.update(data.slice(..2 * CHUNK + 1)).await.expect("no failure");
+        }
+        let upload = async {
+            let mut hasher = uploads.remove(10);
+            hasher.update(data.clone()).await?;
+            hasher.finish().await
+        };
+        let md5 = tokio::time::timeout(Duration::from_secs(60), upload).await.expect("in time");
+        assert_eq!(md5.expect("no failure"), reference(&data));
+    }
+
+    #[tokio::test]
+    async fn a_failed_thread_wakes_its_uploads_and_gets_no_new_ones() {
+        let lanes = new_lanes(1, MAX_LANES);
+        let (group, mut hasher) = (&lanes.0[0], take(&lanes));
+        group.state.lock().is_running = true;
+        hasher.update(noise(1, CHUNK)).await.expect("no failure");
+        let mut finishing = std::pin::pin!(hasher.finish());
+        assert!(finishing.as_mut().now_or_never().is_none());
+        group.fail();
+        assert!(finishing.now_or_never().expect("woken").is_err());
+        assert!(lanes.take(MIN_BODY).is_none());
+    }
+
+    #[test]
+    fn the_groups_stay_within_their_memory() {
+        for memory in [CHUNK, 1 << 20, 20 << 20, 1 << 30] {
+            let chunks: usize = Md5Lanes::new(memory).0.iter().map(|group| group.max_chunks).sum();
+            assert!((CHUNK..=memory).contains(&(chunks * CHUNK)), "{chunks} chunks in {memory}");
+        }
     }
 
     #[tokio::test]
     async fn many_uploads_together_queue_a_bounded_number_of_chunks() {
-        let (lanes, data) = (Md5Lanes::new(1, MAX_LANES), noise(1, DUE_CHUNKS * CHUNK));
+        let (lanes, data) = (new_lanes(1, MAX_LANES), noise(1, DUE_CHUNKS * CHUNK));
         let mut uploads: Vec<_> = (0..3 * WIDTH).map(|_| take(&lanes)).collect();
         for hasher in &mut uploads {
-            hasher.update(data.clone()).await;
-            assert!(hasher.group.state.lock().chunks() < MAX_GROUP_CHUNKS);
+            hasher.update(data.clone()).await.expect("no failure");
+            assert!(hasher.group.state.lock().chunks() < hasher.group.max_chunks);
         }
         let expected = reference(&data);
         for hasher in uploads {
-            assert_eq!(hasher.finish().await, expected);
+            assert_eq!(hasher.finish().await.expect("no failure"), expected);
         }
     }
 
     #[test]
     fn uploads_fill_the_registers_of_one_group_before_they_use_the_next() {
-        let lanes = Md5Lanes::new(2, MAX_LANES);
+        let lanes = new_lanes(2, MAX_LANES);
         let mut uploads = Vec::new();
         for expected in [[WIDTH, 0], [WIDTH, WIDTH], [2 * WIDTH, WIDTH]] {
             uploads.extend((0..WIDTH).map(|_| take(&lanes)));
@@ -383,7 +442,7 @@ mod tests {
 
     #[test]
     fn a_lane_is_free_again_when_its_upload_ends() {
-        let lanes = Md5Lanes::new(2, 1);
+        let lanes = new_lanes(2, 1);
         assert!(lanes.take(MIN_BODY - 1).is_none());
         let (first, _second) = (take(&lanes), take(&lanes));
         assert!(lanes.take(MIN_BODY).is_none());

@@ -83,9 +83,13 @@ async fn a_body_that_does_not_match_its_signature_or_checksum_is_not_stored() {
         let refused = client.send("PUT", "/bucket/key", &[(name, value)], "new").await;
         assert_eq!(refused.error(), (400, code.into()), "{name}");
     }
+    // The MD5 of a large body is checked after its blocks have been committed.
+    let md5 = [("content-md5", "XUFAKrxLKna5cZ2REBfFkg==")];
+    let refused = client.send("PUT", "/bucket/key", &md5, pattern(400_000)).await;
+    assert_eq!(refused.error(), (400, "BadDigest".into()));
     assert_eq!(client.get("/bucket/key").await.text(), "old");
     until("every session has been abandoned", || {
-        world.om.state().sessions.is_empty() && world.om.state().abandoned == 3
+        world.om.state().sessions.is_empty() && world.om.state().abandoned == 4
     })
     .await;
 }

@@ -47,7 +47,9 @@ pub(crate) async fn ceph(cli: &Cli) -> Result<Server, BenchError> {
          run_dir = {root}\ncrash_dir = {root}\nmon_cluster_log_file = {root}/cluster.log\n\
          mon_data = {root}/mon\nmon_data_avail_crit = 0\nosd_data = {root}/osd\n\
          osd_pool_default_size = 1\nosd_pool_default_pg_num = 8\nosd_crush_chooseleaf_type = 0\n\
-         rgw_data = {root}\nrgw_frontends = beast endpoint={s3}\n"
+         rgw_data = {root}\nrgw_frontends = beast endpoint={s3}\n\
+         debug_rgw = 0/0\ndebug_osd = 0/0\ndebug_bluestore = 0/0\ndebug_rocksdb = 0/0\n\
+         debug_ms = 0/0\ndebug_rgw_access = 0/0\n"
     );
     let (path, osd) = (folder.join("ceph.conf"), folder.join("osd"));
     std::fs::write(&path, config).map_err(BenchError::file("writing", &path))?;

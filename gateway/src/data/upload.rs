@@ -326,19 +326,20 @@ pub(crate) async fn receive(
         decoder.push(bytes);
         while let Some(data) = decoder.pull()? {
             if let Some((lane, _)) = &mut md5 {
-                lane.update(data.clone()).await;
+                lane.update(data.clone()).await?;
             }
             sink.write(data).await?;
         }
     }
-    // Validate the body before the last block is committed, so that an invalid body causes no more
-    // work for the datanodes.
+    // Check the length and the decoder's hashes before the last block is committed, which saves the
+    // datanodes some work if the body is invalid.
     let mut summary = decoder.finish()?;
     let is_encrypted = sink.sealer.is_some();
     let blocks = sink.finish().await?;
-    // The MD5 comes last, because other uploads may hash this lane's data during the sync.
+    // A lane's MD5 comes last, because other uploads may start the thread during the sync. If it is
+    // wrong, dropping the sink frees the blocks.
     if let Some((lane, check)) = md5 {
-        summary.md5 = Some(check.verify(lane.finish().await)?);
+        summary.md5 = Some(check.verify(lane.finish().await?)?);
     }
     // The decoder and the block writers count the same bytes in this process. A difference means
     // that coalescing or a retry has lost or repeated bytes, so the object must not be committed.
