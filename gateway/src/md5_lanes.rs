@@ -64,7 +64,10 @@ impl Md5Lanes {
             return None;
         }
         // Fill the registers of one group before the next group needs a thread.
-        let load = |group: &&Arc<Group>| group.state.lock().lanes.len() / group.capacity.min(WIDTH);
+        let load = |group: &&Arc<Group>| {
+            let state = group.state.lock();
+            (state.has_failed, state.lanes.len() / group.capacity.min(WIDTH))
+        };
         self.0.iter().min_by_key(load)?.take()
     }
 }
@@ -397,7 +400,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_failed_thread_wakes_its_uploads_and_gets_no_new_ones() {
-        let lanes = new_lanes(1, MAX_LANES);
+        let lanes = new_lanes(2, MAX_LANES);
         let (group, mut hasher) = (&lanes.0[0], take(&lanes));
         group.state.lock().is_running = true;
         hasher.update(noise(1, CHUNK)).await.expect("no failure");
@@ -405,6 +408,8 @@ mod tests {
         assert!(finishing.as_mut().now_or_never().is_none());
         group.fail();
         assert!(finishing.now_or_never().expect("woken").is_err());
+        assert!(Arc::ptr_eq(&take(&lanes).group, &lanes.0[1]));
+        lanes.0[1].fail();
         assert!(lanes.take(MIN_BODY).is_none());
     }
 

@@ -320,7 +320,8 @@ pub(crate) async fn receive(
     mut decoder: BodyDecoder,
     sink: &mut BlockSink,
 ) -> Result<(BodySummary, Vec<CommittedBlock>), S3Error> {
-    let lane = sink.shared.md5_lanes.take(body.length().unwrap_or_default());
+    let length = decoder.declared_length().or(body.length()).unwrap_or_default();
+    let lane = sink.shared.md5_lanes.take(length);
     let mut md5 = lane.and_then(|lane| Some((lane, decoder.take_md5()?)));
     while let Some(bytes) = body.next().await? {
         decoder.push(bytes);

@@ -113,6 +113,12 @@ impl BodyDecoder {
         })
     }
 
+    /// Returns the length of the object's data, if the request declares it. A body with aws-chunked
+    /// framing always does, even without `Content-Length`.
+    pub fn declared_length(&self) -> Option<u64> {
+        self.plan.length
+    }
+
     /// Feeds in more data from the connection. Call [`Self::pull`] until it returns `None` before
     /// adding more.
     pub fn push(&mut self, bytes: Bytes) {
