@@ -1,6 +1,7 @@
 """Uploads in aws-chunked framing through raw sockets: signed chunks, trailers, and all kinds of
 defects."""
 
+import hashlib
 import os
 
 import pytest
@@ -81,11 +82,12 @@ def test_a_trailing_checksum_is_checked_and_stored(s3, stream, send, bucket, mod
 
 
 @pytest.mark.parametrize("mode", MODES)
-def test_a_streamed_body_can_be_chunked_by_http_too(server, signer, s3, bucket, mode):
+@pytest.mark.parametrize("chunks", [CHUNKS, CHUNKS * 4], ids=["small", "large"])
+def test_a_streamed_body_can_be_chunked_by_http_too(server, signer, s3, bucket, mode, chunks):
     """The AWS SDK for C++ sends aws-chunked framing inside HTTP's chunked transfer encoding,
     without a Content-Length."""
     request = Request("PUT", path_of(bucket, "k"), headers=[("transfer-encoding", "chunked")])
-    signer.streaming(request, server.endpoint, CHUNKS, mode, trailer_for(mode, CHUNKS))
+    signer.streaming(request, server.endpoint, chunks, mode, trailer_for(mode, chunks))
     inner, outer = request.body, b""
     for at in range(0, len(inner), 5000):
         piece = inner[at : at + 5000]
@@ -93,7 +95,9 @@ def test_a_streamed_body_can_be_chunked_by_http_too(server, signer, s3, bucket, 
     request.body = outer + b"0\r\n\r\n"
     response = exchange(server.endpoint, request)
     assert response.status == 200, str(response)
-    assert body_of(s3, bucket, "k") == b"".join(CHUNKS)
+    body = b"".join(chunks)
+    assert response.header("etag") == f'"{hashlib.md5(body).hexdigest()}"'
+    assert body_of(s3, bucket, "k") == body
 
 
 @pytest.mark.parametrize("mode", MODES)
