@@ -82,7 +82,7 @@ def test_a_trailing_checksum_is_checked_and_stored(s3, stream, send, bucket, mod
 
 
 @pytest.mark.parametrize("mode", MODES)
-@pytest.mark.parametrize("chunks", [CHUNKS, CHUNKS * 4], ids=["small", "large"])
+@pytest.mark.parametrize("chunks", [CHUNKS, CHUNKS[:3] * 3 + CHUNKS], ids=["small", "large"])
 def test_a_streamed_body_can_be_chunked_by_http_too(server, signer, s3, bucket, mode, chunks):
     """The AWS SDK for C++ sends aws-chunked framing inside HTTP's chunked transfer encoding,
     without a Content-Length."""
