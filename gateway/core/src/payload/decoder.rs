@@ -15,7 +15,8 @@ use crate::error::{S3Error, S3ErrorCode};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BodySummary {
     pub length: u64,
-    /// MD5 of the body, if it was needed for an ETag or to check `Content-MD5`.
+    /// MD5 of the body, if it was needed for an ETag or to check `Content-MD5`. After
+    /// [`BodyDecoder::take_md5`], it is `None` until the caller sets it.
     pub md5: Option<Md5>,
     pub checksum: Option<Checksum>,
     /// Checksum requested with [`PayloadPlan::also_compute`].
@@ -161,7 +162,7 @@ impl BodyDecoder {
     }
 
     /// Checks that the body was complete, and compares its length and hashes with those that the
-    /// client sent.
+    /// client sent. After [`Self::take_md5`], it does not check `Content-MD5`.
     pub fn finish(self) -> Result<BodySummary, S3Error> {
         let trailer = match self.framing {
             Framing::Plain => None,

@@ -3,7 +3,8 @@
 //! [`PayloadPlan`] describes the expected body, based on the request's head. [`BodyDecoder`]
 //! receives the data as it arrives and returns the object's data, without copying it. It calculates
 //! only the hashes that the request needs. Data must not become visible to other clients before
-//! [`BodyDecoder::finish`] confirms that the body was complete and correct.
+//! [`BodyDecoder::finish`] confirms that the body was complete and correct. A caller that has taken
+//! over the MD5 must also pass it to [`Md5Check::verify`].
 
 mod chunked;
 mod decoder;
