@@ -2,8 +2,8 @@
 //!
 //! MD5 is the slowest step of an upload, and one message cannot be split. However, the SIMD lanes
 //! of a core hash eight messages in about the time of one. Each upload therefore takes a lane and
-//! queues its data there. A lane is *due* when its queue is long or its upload has ended. Only then
-//! does the group of lanes start its thread, so the other lanes have time to fill.
+//! queues its data there. A lane is *due* when its queue is long or its upload is waiting for it.
+//! The thread starts only when a lane is due, so the other lanes have time to fill.
 //!
 //! The thread hashes only data that has arrived. It never waits for a client to send more.
 
@@ -45,7 +45,7 @@ impl Md5Lanes {
     /// most, which the upload memory pool does not count.
     pub(crate) fn new(memory: usize) -> Self {
         let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
-        // Without wide registers, uploads that share a thread would only slow each other down.
+        // Without AVX2, each upload gets its own thread.
         let capacity = if Md5Many::new().lanes() >= WIDTH { MAX_LANES } else { 1 };
         let max_chunks = (capacity.min(WIDTH) * MAX_CHUNKS).min(memory / CHUNK).max(1);
         let groups = (memory / CHUNK / max_chunks).min(cores / 2).max(1);
@@ -63,7 +63,7 @@ impl Md5Lanes {
         if length < MIN_BODY {
             return None;
         }
-        // Fill the registers of one group before the next group needs a thread.
+        // Give one group `WIDTH` uploads before using the next, so that fewer threads run.
         let load = |group: &&Arc<Group>| {
             let state = group.state.lock();
             (state.has_failed, state.lanes.len() / group.capacity.min(WIDTH))
