@@ -144,20 +144,20 @@ impl Imports {
     }
 }
 
-fn tokens(file: &Path) -> TokenStream {
+pub(crate) fn tokens(file: &Path) -> TokenStream {
     let code = std::fs::read_to_string(file);
     let code = code.unwrap_or_else(|error| panic!("{}: {error}", file.display()));
     code.parse().unwrap_or_else(|error| panic!("{}: {error}", file.display()))
 }
 
 /// Returns whether an attribute marks test code, or a module that belongs to another package.
-fn is_skipped(attribute: TokenStream) -> bool {
+pub(crate) fn is_skipped(attribute: TokenStream) -> bool {
     let text: String = attribute.to_string().split_whitespace().collect();
     text == "cfg(test)" || text.starts_with("path=")
 }
 
 /// Returns whether an item ends with this token.
-fn is_end(token: &TokenTree) -> bool {
+pub(crate) fn is_end(token: &TokenTree) -> bool {
     match token {
         TokenTree::Group(group) => group.delimiter() == Delimiter::Brace,
         other => other.to_string() == ";",
