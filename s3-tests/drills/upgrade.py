@@ -3,6 +3,9 @@
 After each role, the upgrade is interrupted: all processes are killed, and start again with the
 build that they had. No acknowledged write is lost, and the operations on registers are
 linearizable. While an SCM, an OM or a datanode is upgraded, no request fails after its retries.
+
+With `--stop-all`, all processes stop, and then all start with the new build. Requests fail in the
+meantime, but no acknowledged write is lost.
 """
 
 import pathlib
@@ -17,6 +20,8 @@ from harness.workload import Workload
 from processes import wait_until
 
 BUCKET = "upgrade"
+# Writes before a full stop: enough for objects of every size and a few multipart uploads.
+WRITES_BEFORE_STOP = 500
 
 
 def wait_for_writes(load, what):
@@ -56,7 +61,24 @@ def interrupt(cluster, load):
     wait_for_writes(load, "after the interruption")
 
 
-def run(folder, previous, binary, record, name="upgrade", interrupts=ROLES, clients=4):
+def upgrade_all(cluster, binary, load, record):
+    """Stops all processes, and then starts them with the new build."""
+    wait_until(lambda: load.violations or load.total() >= WRITES_BEFORE_STOP, 120, "enough writes")
+    load.raise_violations()
+    began = time.monotonic()
+    for role in reversed(ROLES):
+        for name in cluster.names(role):
+            assert cluster.process(name).stop() == 0, f"{name} did not stop cleanly"
+            cluster.process(name).command[0] = str(binary)
+    record.note(f"The previous build acknowledged {load.total()} writes before the full stop.")
+    cluster.start().wait_ready(timeout=180).wait_writable()
+    wait_for_writes(load, "after the full stop")
+    record.add_outage("upgrade with a full stop", load.longest_gap(began))
+
+
+def run(
+    folder, previous, binary, record, name="upgrade", interrupts=ROLES, clients=4, *, stop_all=False
+):
     with running(Cluster(folder, previous).create(free_ports=True)) as cluster:
         boto(cluster.s3_urls()[0], cluster.keys, retries=8).create_bucket(Bucket=BUCKET)
         with (
@@ -64,10 +86,13 @@ def run(folder, previous, binary, record, name="upgrade", interrupts=ROLES, clie
             Workload(cluster.s3_urls(), cluster.keys, BUCKET, clients, pause=0.05) as load,
         ):
             wait_for_writes(load, "before the upgrade")
-            for role in ROLES:
-                upgrade_role(cluster, role, binary, load, record)
-                if role in interrupts:
-                    interrupt(cluster, load)
+            if stop_all:
+                upgrade_all(cluster, binary, load, record)
+            else:
+                for role in ROLES:
+                    upgrade_role(cluster, role, binary, load, record)
+                    if role in interrupts:
+                        interrupt(cluster, load)
         for endpoint in cluster.s3_urls():
             load.verify(endpoint)
         record.writes += load.total()
@@ -87,12 +112,19 @@ def main():
         required=True,
         help="the server to upgrade from",
     )
+    parser.add_argument(
+        "--stop-all",
+        action="store_true",
+        help="stop all processes before the first one starts with the new build",
+    )
     options = parser.parse_args()
     with recording(options) as (folder, record):
         previous = options.previous.absolute()
         for number in range(options.rounds):
-            run(folder / str(number), previous, options.bin, record, name=f"upgrade-{number}")
-        record.note(f"The rolling upgrade started from {describe(previous)}.")
+            directory, name = folder / str(number), f"upgrade-{number}"
+            run(directory, previous, options.bin, record, name, stop_all=options.stop_all)
+        kind = "upgrade with a full stop" if options.stop_all else "rolling upgrade"
+        record.note(f"The {kind} started from {describe(previous)}.")
 
 
 if __name__ == "__main__":
