@@ -22,7 +22,7 @@ use tracing::{debug, info};
 use types::Endpoint;
 
 use crate::liveness::{Liveness, PeerTimeouts, Verdict};
-use crate::stream::{Batch, FrameReader, StreamError};
+use crate::stream::{Batch, FrameReader, StreamError, gather};
 use crate::wire::{Frame, Hello, Request, request_length};
 use crate::{CallContext, CallFault, MethodId, NotApplied, Reply};
 
@@ -339,10 +339,16 @@ impl Connection {
                     pinged = true;
                 }
                 _ = requests.recv_many(&mut next, BATCH) => {
+                    // A call that is alone on its connection has nothing to share a write with.
+                    if self.calls.lock().waiting.len() > next.len() {
+                        gather(requests, &mut next, BATCH).await;
+                    }
                     self.begin(&next, &mut batch, &mut begun)
                 }
             }
             if batch.is_empty() {
+                // All of these calls were abandoned.
+                next.clear();
                 continue;
             }
             let mut handed = 0;

@@ -22,7 +22,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::timeout;
 use tracing::{debug, error, warn};
 
-use crate::stream::{Batch, FrameReader, StreamError};
+use crate::stream::{Batch, FrameReader, StreamError, gather};
 use crate::wire::{Frame, HARD_CAP, Hello, Request, reply_length};
 use crate::{CallContext, CallFault, NotApplied, Peer, Reply, Service};
 
@@ -249,16 +249,17 @@ where
         Err(_) => return Ended::NoGreeting,
     };
     let (replies, mut ready) = mpsc::channel(BATCH);
+    let in_flight = Arc::new(Semaphore::new(services.limits.in_flight));
     let answering = ServedConnection {
         services,
         peer: Peer::Node { role: peer.role, name: peer.name.to_string() },
         replies,
-        in_flight: Arc::new(Semaphore::new(services.limits.in_flight)),
+        in_flight: Arc::clone(&in_flight),
         max_reply,
     };
     let ended = {
         let mut writing =
-            std::pin::pin!(write_replies(&mut write, &mut ready, services.limits.idle));
+            std::pin::pin!(write_replies(&mut write, &mut ready, &in_flight, &services.limits));
         let ended = tokio::select! {
             ended = answering.read(&mut reader, shutdown) => ended,
             ended = &mut writing => return ended,
@@ -445,7 +446,12 @@ fn limit_reply(outcome: Result<Reply, CallFault>, max_reply: usize) -> Result<Re
     }
 }
 
-async fn write_replies<W>(write: &mut W, ready: &mut mpsc::Receiver<Frame>, idle: Duration) -> Ended
+async fn write_replies<W>(
+    write: &mut W,
+    ready: &mut mpsc::Receiver<Frame>,
+    in_flight: &Semaphore,
+    limits: &Limits,
+) -> Ended
 where
     W: AsyncWrite + Unpin,
 {
@@ -455,14 +461,21 @@ where
         if ready.recv_many(&mut next, BATCH).await == 0 {
             return Ended::Shutdown;
         }
+        // Only requests that are still in progress can add replies to this write.
+        if in_flight.available_permits() < limits.in_flight {
+            gather(ready, &mut next, BATCH).await;
+        }
         let now = Instant::now();
         for frame in next.drain(..) {
             batch.push(frame, now);
         }
-        match timeout(idle, batch.write(write, |_| {})).await {
+        match timeout(limits.idle, batch.write(write, |_| {})).await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => return StreamError::from(error).into(),
             Err(_) => return Ended::Idle,
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

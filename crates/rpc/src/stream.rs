@@ -8,6 +8,7 @@ use std::time::Instant;
 
 use bytes::{Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::sync::mpsc;
 
 use crate::wire::{Frame, FrameError};
 
@@ -67,6 +68,21 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
             }
             self.fill().await?;
         }
+    }
+}
+
+/// Lets the other tasks that are ready run first, and adds what they queue to `items`, up to `max`.
+///
+/// The runtime runs a woken task next. Without this step, the writer would therefore send each
+/// frame in its own TLS record and system call. It does not wait for a timer or for the network.
+pub(crate) async fn gather<T>(queue: &mut mpsc::Receiver<T>, items: &mut Vec<T>, max: usize) {
+    if items.len() < max {
+        tokio::task::yield_now().await;
+    }
+    while items.len() < max
+        && let Ok(item) = queue.try_recv()
+    {
+        items.push(item);
     }
 }
 
@@ -151,6 +167,21 @@ mod tests {
 
     fn reply(call: u64, length: usize) -> Frame {
         Frame::Reply { call, outcome: Ok(Reply::Done(vec![call as u8; length].into())) }
+    }
+
+    #[tokio::test]
+    async fn gathering_includes_the_frames_of_ready_tasks_up_to_the_limit() {
+        let (sender, mut queue) = mpsc::channel(8);
+        for item in 1..6 {
+            let sender = sender.clone();
+            tokio::spawn(async move { sender.send(item).await });
+        }
+        let mut items = vec![0];
+        gather(&mut queue, &mut items, 4).await;
+        assert_eq!(items, [0, 1, 2, 3]);
+        // The queue stays open, but gathering does not wait for more.
+        gather(&mut queue, &mut items, 100).await;
+        assert_eq!(items, [0, 1, 2, 3, 4, 5]);
     }
 
     #[tokio::test]
