@@ -103,6 +103,7 @@ impl ListenerCertificate {
                 .with_no_client_auth()
                 .with_cert_resolver(Arc::clone(self) as _);
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
+        config.max_fragment_size = Some(crate::tls::MAX_RECORD);
         Ok(Arc::new(config))
     }
 }

@@ -302,10 +302,18 @@ impl Configs {
     }
 }
 
+/// Maximum length of the TLS records that we send, including the header of five bytes.
+///
+/// rustls copies the data to offset 5 of a new record. If the source starts at a page boundary,
+/// some AMD processors run this copy 25 times slower. With records of exactly 16 KiB, every source
+/// would start there, so they are 128 bytes shorter.
+pub(crate) const MAX_RECORD: usize = 5 + (16 << 10) - 128;
+
 fn configure_server(mut config: ServerConfig, protocol: Protocol) -> ServerConfig {
     config.alpn_protocols = vec![protocol.alpn().to_vec()];
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
+    config.max_fragment_size = Some(MAX_RECORD);
     config
 }
 
@@ -313,5 +321,6 @@ fn configure_client(mut config: ClientConfig, protocol: Protocol) -> ClientConfi
     config.alpn_protocols = vec![protocol.alpn().to_vec()];
     config.resumption = Resumption::disabled();
     config.enable_sni = false;
+    config.max_fragment_size = Some(MAX_RECORD);
     config
 }
