@@ -111,7 +111,8 @@ impl GroupState {
         let position = self.lanes.iter().position(|lane| lane.id == id);
         let Some(mut lane) = position.and_then(|at| self.lanes.remove(at)) else { return };
         lane.md5 = md5;
-        lane.chunks.pop_front();
+        // Dropped after the lane is back, so that `Group::fail` finds the lane after a panic.
+        let _hashed = lane.chunks.pop_front();
         lane.is_due &= !lane.chunks.is_empty();
         if lane.wake_at.take_if(|length| lane.chunks.len() <= *length).is_some() {
             lane.progress.notify_one();
@@ -411,6 +412,27 @@ mod tests {
         assert!(Arc::ptr_eq(&take(&lanes).group, &lanes.0[1]));
         lanes.0[1].fail();
         assert!(lanes.take(MIN_BODY).is_none());
+    }
+
+    #[tokio::test]
+    async fn a_panic_in_the_thread_fails_the_upload() {
+        struct PanicOnDrop(Bytes);
+        impl AsRef<[u8]> for PanicOnDrop {
+            fn as_ref(&self) -> &[u8] {
+                &self.0
+            }
+        }
+        impl Drop for PanicOnDrop {
+            fn drop(&mut self) {
+                panic!("this test panics on purpose");
+            }
+        }
+        let mut hasher = take(&new_lanes(1, MAX_LANES));
+        // The thread drops the first chunk before it hashes the second.
+        hasher.update(Bytes::from_owner(PanicOnDrop(noise(1, CHUNK)))).await.expect("queued");
+        hasher.update(noise(2, CHUNK)).await.expect("queued");
+        let finished = tokio::time::timeout(Duration::from_secs(30), hasher.finish()).await;
+        assert!(finished.expect("the upload must not hang").is_err());
     }
 
     #[test]
