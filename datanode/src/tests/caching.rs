@@ -8,16 +8,24 @@ use super::rig::*;
 
 /// Returns whether a block's first extent is in the page cache.
 ///
-/// A miss starts a disk read, which can finish soon enough to look like a hit. One hit is therefore
-/// not enough.
+/// A miss starts a disk read, which can finish soon enough to look like a hit. The probes must
+/// therefore also have read nothing from the disk.
 fn is_cached(node: &Node, local: u64) -> bool {
     let container = node.datanode.inner().store.get(CONTAINER).expect("a container");
     let extent = container.lookup(local).expect("readable").expect("a row").extents[0];
     let file = std::fs::File::open(node.data_file()).expect("opens");
-    (1..12).all(|part| {
+    let before = bytes_read_from_disk();
+    let are_hits = (1..12).all(|part| {
         let at = extent.payload() + u64::from(extent.length) / 12 * part;
         preadv2(&file, &mut [IoSliceMut::new(&mut [0])], at, ReadWriteFlags::NOWAIT) == Ok(1)
-    })
+    });
+    are_hits && bytes_read_from_disk() == before
+}
+
+/// Returns the calling thread's `read_bytes` line, or `None` if the kernel does not count I/O.
+fn bytes_read_from_disk() -> Option<String> {
+    let counters = std::fs::read_to_string("/proc/thread-self/io").ok()?;
+    counters.lines().find(|line| line.starts_with("read_bytes:")).map(str::to_owned)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
