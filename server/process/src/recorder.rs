@@ -1,7 +1,11 @@
 //! Connects the macros of the `metrics` library to the Prometheus client library.
+//!
+//! Counters and histograms are sharded by thread, so that cores do not compete for one cache line.
+//! A scrape adds up the shards.
 
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use metrics::{
     Counter, CounterFn, Gauge, GaugeFn, Histogram, HistogramFn, Key, KeyName, Metadata, Recorder,
@@ -9,7 +13,7 @@ use metrics::{
 };
 use parking_lot::RwLock;
 use prometheus::core::Collector;
-use prometheus::proto::MetricFamily;
+use prometheus::proto::{Metric, MetricFamily};
 use prometheus::{HistogramOpts, Opts, TextEncoder};
 use tracing::error;
 
@@ -29,15 +33,79 @@ pub struct Metrics(Arc<RwLock<HashMap<Key, Series>>>);
 /// A metric with one set of label values.
 #[derive(Debug, Clone)]
 enum Series {
-    Counter(Arc<Handle<prometheus::IntCounter>>),
+    Counter(Arc<Sharded<prometheus::IntCounter>>),
     Gauge(Arc<Handle<prometheus::Gauge>>),
-    Histogram(Arc<Handle<prometheus::Histogram>>),
+    Histogram(Arc<Sharded<prometheus::Histogram>>),
     /// Prometheus does not allow this name, or one of these labels.
     Invalid,
 }
 
 #[derive(Debug)]
 struct Handle<M>(M);
+
+/// Number of shards of a metric. If there are more threads, some of them share a shard.
+const SHARDS: usize = 16;
+
+/// Copies of a metric. Each thread updates only one of them.
+#[derive(Debug)]
+struct Sharded<M> {
+    options: Opts,
+    create: fn(Opts) -> prometheus::Result<M>,
+    /// The first shard always exists. The others are created when a thread needs them.
+    shards: [OnceLock<M>; SHARDS],
+}
+
+impl<M: Collector> Sharded<M> {
+    fn new(
+        options: Opts,
+        create: fn(Opts) -> prometheus::Result<M>,
+    ) -> prometheus::Result<Arc<Self>> {
+        let mut shards = [const { OnceLock::new() }; SHARDS];
+        shards[0] = OnceLock::from(create(options.clone())?);
+        Ok(Arc::new(Self { options, create, shards }))
+    }
+
+    /// Returns the shard of the calling thread.
+    fn local(&self) -> &M {
+        static THREADS: AtomicUsize = AtomicUsize::new(0);
+        thread_local! {
+            static SHARD: usize = THREADS.fetch_add(1, Ordering::Relaxed) % SHARDS;
+        }
+        self.shards[SHARD.with(|shard| *shard)].get_or_init(|| {
+            (self.create)(self.options.clone()).expect("the first shard has the same options")
+        })
+    }
+
+    fn shards(&self) -> impl Iterator<Item = &M> {
+        self.shards.iter().filter_map(OnceLock::get)
+    }
+
+    /// Returns the sum of all shards. `add` adds its second argument to the first.
+    fn collect(&self, add: fn(&mut Metric, &Metric)) -> Option<MetricFamily> {
+        self.shards().filter_map(|shard| shard.collect().pop()).reduce(|mut sum, shard| {
+            sum.mut_metric().iter_mut().zip(shard.get_metric()).for_each(|(a, b)| add(a, b));
+            sum
+        })
+    }
+}
+
+fn add_counter(sum: &mut Metric, shard: &Metric) {
+    let mut counter = sum.get_counter().clone();
+    counter.set_value(counter.get_value() + shard.get_counter().get_value());
+    sum.set_counter(counter);
+}
+
+fn add_histogram(sum: &mut Metric, shard: &Metric) {
+    let (mut histogram, shard) = (sum.get_histogram().clone(), shard.get_histogram());
+    histogram.set_sample_count(histogram.get_sample_count() + shard.get_sample_count());
+    histogram.set_sample_sum(histogram.get_sample_sum() + shard.get_sample_sum());
+    let mut buckets = histogram.get_bucket().to_vec();
+    for (bucket, other) in buckets.iter_mut().zip(shard.get_bucket()) {
+        bucket.set_cumulative_count(bucket.cumulative_count() + other.cumulative_count());
+    }
+    histogram.set_bucket(buckets);
+    sum.set_histogram(histogram);
+}
 
 impl Metrics {
     /// Returns the current values in the Prometheus text format, sorted by name.
@@ -76,7 +144,7 @@ impl Series {
         if !options.name.ends_with("_total") {
             options.name.push_str("_total");
         }
-        Ok(Self::Counter(Arc::new(Handle(prometheus::IntCounter::with_opts(options)?))))
+        Sharded::new(options, prometheus::IntCounter::with_opts).map(Self::Counter)
     }
 
     fn gauge(options: Opts) -> prometheus::Result<Self> {
@@ -84,16 +152,18 @@ impl Series {
     }
 
     fn histogram(options: Opts) -> prometheus::Result<Self> {
-        let buckets = if options.name.ends_with("_seconds") { &SECONDS[..] } else { &COUNTS };
-        let options = HistogramOpts::from(options).buckets(buckets.to_vec());
-        Ok(Self::Histogram(Arc::new(Handle(prometheus::Histogram::with_opts(options)?))))
+        let create = |options: Opts| {
+            let buckets = if options.name.ends_with("_seconds") { &SECONDS[..] } else { &COUNTS };
+            prometheus::Histogram::with_opts(HistogramOpts::from(options).buckets(buckets.to_vec()))
+        };
+        Sharded::new(options, create).map(Self::Histogram)
     }
 
     fn collect(&self) -> Option<MetricFamily> {
         let mut family = match self {
-            Self::Counter(counter) => counter.0.collect().pop(),
+            Self::Counter(counter) => counter.collect(add_counter),
             Self::Gauge(gauge) => gauge.0.collect().pop(),
-            Self::Histogram(histogram) => histogram.0.collect().pop(),
+            Self::Histogram(histogram) => histogram.collect(add_histogram),
             Self::Invalid => None,
         }?;
         family.set_help(String::new());
@@ -130,13 +200,14 @@ impl Recorder for Metrics {
     }
 }
 
-impl CounterFn for Handle<prometheus::IntCounter> {
+impl CounterFn for Sharded<prometheus::IntCounter> {
     fn increment(&self, value: u64) {
-        self.0.inc_by(value);
+        self.local().inc_by(value);
     }
 
     fn absolute(&self, value: u64) {
-        self.0.inc_by(value.saturating_sub(self.0.get()));
+        let sum = self.shards().map(prometheus::IntCounter::get).sum();
+        self.local().inc_by(value.saturating_sub(sum));
     }
 }
 
@@ -154,9 +225,9 @@ impl GaugeFn for Handle<prometheus::Gauge> {
     }
 }
 
-impl HistogramFn for Handle<prometheus::Histogram> {
+impl HistogramFn for Sharded<prometheus::Histogram> {
     fn record(&self, value: f64) {
-        self.0.observe(value);
+        self.local().observe(value);
     }
 }
 
@@ -203,6 +274,32 @@ mod tests {
             r#"call_seconds_bucket{le="+Inf"} 2"#,
             "call_seconds_sum 90.002",
             r#"seeks_bucket{le="1000"} 1"#,
+        ] {
+            assert!(text.lines().any(|found| found == line), "{line} is not in {text}");
+        }
+    }
+
+    #[test]
+    fn a_scrape_adds_up_the_updates_of_all_threads() {
+        let text = render(|| {
+            let (calls, seeks) = (metrics::counter!("calls"), metrics::histogram!("seeks"));
+            std::thread::scope(|threads| {
+                for _ in 0..40 {
+                    threads.spawn(|| {
+                        calls.increment(2);
+                        seeks.record(5.0);
+                        seeks.record(50.0);
+                    });
+                }
+            });
+            calls.absolute(81);
+        });
+        for line in [
+            "calls_total 81",
+            r#"seeks_bucket{le="10"} 40"#,
+            r#"seeks_bucket{le="100"} 80"#,
+            "seeks_sum 2200",
+            "seeks_count 80",
         ] {
             assert!(text.lines().any(|found| found == line), "{line} is not in {text}");
         }
