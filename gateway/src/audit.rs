@@ -26,9 +26,12 @@ use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use gateway_core::dates::iso8601;
 use parking_lot::Mutex;
 use serde::{Serialize, Serializer};
+use smol_str::SmolStr;
 use tracing::{error, info};
+use types::Timestamp;
 
 pub use parameters::AuditParameters;
 pub(crate) use parameters::shortened;
@@ -300,25 +303,26 @@ impl AuditSink for NoAudit {
 /// Unauthenticated clients control the values of some fields. These fields are truncated.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct AuditRecord {
-    pub time: String,
+    #[serde(serialize_with = "iso_time")]
+    pub time: Timestamp,
     pub request_id: String,
-    pub remote: String,
+    pub remote: SmolStr,
     /// Address of the proxy, if the request came through a trusted proxy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub proxy: Option<String>,
-    pub access_key: Option<String>,
+    pub access_key: Option<SmolStr>,
     /// Access key claimed by a request whose signature did not match. The client has not proved
     /// that it knows the secret.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[serde(serialize_with = "cut_if_any")]
     pub claimed_access_key: Option<String>,
-    pub user: Option<String>,
+    pub user: Option<SmolStr>,
     #[serde(serialize_with = "cut")]
-    pub method: String,
+    pub method: SmolStr,
     pub operation: Option<Cow<'static, str>>,
-    pub bucket: Option<String>,
+    pub bucket: Option<SmolStr>,
     #[serde(serialize_with = "cut_key")]
-    pub key: Option<String>,
+    pub key: Option<SmolStr>,
     /// Path of an admin request, which identifies what is being changed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[serde(serialize_with = "cut_if_any")]
@@ -353,6 +357,10 @@ const MAX_FIELD_BYTES: usize = 512;
 /// characters can be truncated.
 const MAX_KEY_BYTES: usize = 2048;
 
+fn iso_time<S: Serializer>(time: &Timestamp, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(iso8601(*time).as_str())
+}
+
 fn cut<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S::Error> {
     cut_to(MAX_FIELD_BYTES, text, serializer)
 }
@@ -373,7 +381,7 @@ fn cut_if_any<S: Serializer>(text: &Option<String>, serializer: S) -> Result<S::
 }
 
 #[expect(clippy::ref_option, reason = "serde passes a reference to the field")]
-fn cut_key<S: Serializer>(key: &Option<String>, serializer: S) -> Result<S::Ok, S::Error> {
+fn cut_key<S: Serializer>(key: &Option<SmolStr>, serializer: S) -> Result<S::Ok, S::Error> {
     match key {
         Some(key) => cut_to(MAX_KEY_BYTES, key, serializer),
         None => serializer.serialize_none(),
@@ -438,7 +446,7 @@ mod tests {
     fn fields_that_clients_choose_are_truncated() {
         let long = "\"\u{1}ü".repeat(10_000);
         let record = AuditRecord {
-            method: long.clone(),
+            method: long.as_str().into(),
             path: Some(long.clone()),
             claimed_access_key: Some(long.clone()),
             user_agent: Some(long),
@@ -456,7 +464,7 @@ mod tests {
     #[test]
     fn a_key_is_truncated_only_if_control_characters_make_it_long() {
         let of_key =
-            |key: String| AuditRecord { key: Some(key), ..AuditRecord::default() }.to_line();
+            |key: String| AuditRecord { key: Some(key.into()), ..AuditRecord::default() }.to_line();
         for usual in ["é".repeat(512), "\"".repeat(1024)] {
             let parsed: serde_json::Value =
                 serde_json::from_str(&of_key(usual.clone())).expect("JSON");

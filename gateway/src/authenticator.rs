@@ -15,14 +15,14 @@ use gateway_core::auth::{
     self, AcceptedSignatures, AuthRequest, AuthSource, PayloadMode, Scope, SignedV2, SigningKey,
     Verified,
 };
-use gateway_core::dates::format_iso8601;
+use gateway_core::dates::format_scope_date;
 use gateway_core::form::{Form, FormSignature};
 use gateway_core::iam::Service;
 use gateway_core::region::Region;
 use gateway_core::{RequestHead, S3Error, S3ErrorCode};
 use http::{HeaderMap, Method, Uri};
 use om_api::{
-    AccessKeyId, DisplayUser, Explanation, Om, Requester, SignatureV2, SignatureV2Rejected,
+    AccessKeyId, DisplayUser, Explanation, Om, Requester, Shared, SignatureV2, SignatureV2Rejected,
     SignerV2, SigningKeyRejected, SigningKeyRequest, UserId,
 };
 use quick_cache::Equivalent;
@@ -61,7 +61,7 @@ const STRING_TO_SIGN: (&str, &str) = ("StringToSign", "string to sign");
 #[derive(Debug, Clone)]
 pub(crate) struct Authentication {
     pub(crate) by: Requester,
-    pub(crate) user: Option<DisplayUser>,
+    pub(crate) user: Option<Shared<DisplayUser>>,
     pub(crate) payload: PayloadMode,
     /// Data for verifying the signatures of a body's chunks. `None` for unsigned requests, and for
     /// Signature Version 2, which does not sign chunks.
@@ -98,7 +98,7 @@ pub struct Signer {
 struct CachedKey {
     key: SigningKey,
     secret_version: u64,
-    user: DisplayUser,
+    user: Shared<DisplayUser>,
     /// SHA-256 of the session token that requests must include. `None` for permanent credentials.
     token: Option<[u8; 32]>,
     home: Option<VolumeName>,
@@ -118,7 +118,7 @@ impl Equivalent<(String, Scope)> for CacheKey<'_> {
 /// Signer of a request that uses Signature Version 2, as verified by the OM.
 struct V2Signer {
     by: Requester,
-    user: DisplayUser,
+    user: Shared<DisplayUser>,
     home: Option<VolumeName>,
 }
 
@@ -224,7 +224,7 @@ impl Authenticator {
         // one is not necessarily the signer.
         match (found.by, found.user) {
             (by @ Requester::Signed { .. }, Some(user)) if !by_url => {
-                Ok(Signer { by, user: user.id })
+                Ok(Signer { by, user: user.id.clone() })
             }
             _ => Err(S3ErrorCode::AccessDenied.into()),
         }
@@ -265,10 +265,9 @@ impl Authenticator {
         from: Option<IpAddr>,
         request: RequestId,
     ) -> Result<Authentication, S3Error> {
-        let access_key = access_key_of(&parsed);
-        let checked = self.check_signature(head, parsed, request).await;
-        if let Some(access_key) = access_key {
-            self.take_turn(from, &access_key, checked.as_ref().err()).await;
+        let checked = self.check_signature(head, &parsed, request).await;
+        if let Some(access_key) = access_key_of(&parsed) {
+            self.take_turn(from, access_key, checked.as_ref().err()).await;
         }
         checked
     }
@@ -276,15 +275,15 @@ impl Authenticator {
     async fn check_signature(
         &self,
         head: &RequestHead,
-        parsed: AuthRequest,
+        parsed: &AuthRequest,
         request: RequestId,
     ) -> Result<Authentication, S3Error> {
         let signed = match parsed {
-            AuthRequest::Anonymous(payload) => {
+            &AuthRequest::Anonymous(payload) => {
                 return Ok(Authentication { payload, ..Authentication::anonymous_requester() });
             }
             AuthRequest::SignedV2(signed) => {
-                return self.check_signature_v2(head, &signed, request).await;
+                return self.check_signature_v2(head, signed, request).await;
             }
             AuthRequest::Signed(signed) => signed,
         };
@@ -418,7 +417,8 @@ impl Authenticator {
         match self.om.verify_v2(cx, asked).await {
             Ok(SignerV2 { secret_version, user, token: expected, volume: home }) => {
                 check_token(expected.as_ref(), token)?;
-                Ok(Some(V2Signer { by: Requester::signed(access_key, secret_version), user, home }))
+                let by = Requester::signed(access_key, secret_version);
+                Ok(Some(V2Signer { by, user: user.into(), home }))
             }
             Err(CallError::Rejected(SignatureV2Rejected::Mismatch)) => Ok(None),
             Err(CallError::Rejected(SignatureV2Rejected::NoSuchAccessKey)) => {
@@ -431,7 +431,7 @@ impl Authenticator {
     /// Returns the access key that a request claims. `None` means that the request is unsigned, or
     /// that its access key cannot be read.
     pub(crate) fn claimed_key(&self, head: &RequestHead) -> Option<String> {
-        access_key_of(&auth::parse(head, self.accepted).ok()?)
+        access_key_of(&auth::parse(head, self.accepted).ok()?).map(str::to_owned)
     }
 
     /// Like [`Self::claimed_key`], but for a form upload.
@@ -476,12 +476,7 @@ impl Authenticator {
         let Some(access_key) = claimed_key else { return Some(None) };
         let now = self.clock.now();
         // Always use the same scope, so that clients cannot fill the cache with made-up scopes.
-        let date = format_iso8601(now).chars().filter(char::is_ascii_digit).take(8).collect();
-        let scope = Scope {
-            date,
-            region: self.region.name().to_owned(),
-            service: auth::SERVICE.to_owned(),
-        };
+        let scope = Scope::s3(format_scope_date(now), self.region.name());
         let cache_key = (access_key.clone(), scope.clone());
         if let Some(cached) = self.cached.get(&cache_key) {
             return Some(cached.home);
@@ -591,11 +586,16 @@ impl Authenticator {
         let cx = CallContext::local(asked.request, self.om_timeout);
         let access_key = AccessKeyId(asked.access_key.to_owned());
         let Scope { date, region, service } = asked.scope.clone();
-        let question = SigningKeyRequest { access_key: access_key.clone(), date, region, service };
+        let question = SigningKeyRequest {
+            access_key: access_key.clone(),
+            date: date.into(),
+            region: region.into(),
+            service: service.into(),
+        };
         match self.om.signing_key(cx, question).await {
             Ok(om_api::SigningKey { key, secret_version, user, token, volume: home }) => {
                 let (key, fetched) = (SigningKey::from_bytes(key), self.clock.steady());
-                Ok(Some(CachedKey { key, secret_version, user, token, home, fetched }))
+                Ok(Some(CachedKey { key, secret_version, user: user.into(), token, home, fetched }))
             }
             Err(CallError::Rejected(SigningKeyRejected::NoSuchAccessKey)) => {
                 self.forget(&access_key);
@@ -629,10 +629,10 @@ fn no_such_access_key(access_key: &str) -> S3Error {
     S3Error::new(S3ErrorCode::InvalidAccessKeyId).field("AWSAccessKeyId", access_key)
 }
 
-fn access_key_of(request: &AuthRequest) -> Option<String> {
+fn access_key_of(request: &AuthRequest) -> Option<&str> {
     match request {
-        AuthRequest::Signed(signed) => Some(signed.access_key.clone()),
-        AuthRequest::SignedV2(signed) => Some(signed.access_key.clone()),
+        AuthRequest::Signed(signed) => Some(&signed.access_key),
+        AuthRequest::SignedV2(signed) => Some(&signed.access_key),
         AuthRequest::Anonymous(_) => None,
     }
 }

@@ -8,6 +8,7 @@ use datanode_api::BlockClient;
 use gateway_core::payload::{BodyDecoder, EtagDigest, PayloadPlan};
 use gateway_core::region::Region;
 use gateway_core::{RequestHead, S3Error, S3ErrorCode, encryption};
+use http::HeaderValue;
 use om_api::{BucketRejected, Denied, DisplayUser, Om, Requester};
 use parking_lot::Mutex;
 use rpc::CallContext;
@@ -55,6 +56,8 @@ pub(crate) struct Shared {
     pub(crate) access_logs: Arc<AccessLogs>,
     /// Identifies this gateway in `x-amz-id-2`.
     pub(crate) host_id: String,
+    /// Value of the `x-amz-id-2` header, built once from `host_id`.
+    pub(crate) host_id_header: HeaderValue,
 }
 
 impl Shared {
@@ -196,7 +199,7 @@ impl OpContext {
     /// Returns the requester in the format that S3 uses for owners. `None` for anonymous
     /// requesters.
     pub(crate) fn user(&self) -> Option<&DisplayUser> {
-        self.authentication.user.as_ref()
+        self.authentication.user.as_deref()
     }
 
     /// Converts a rejected bucket call to an S3 error.

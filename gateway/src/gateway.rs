@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use datanode_api::{BlockAccess, BlockClient};
 use gateway_core::request::Addressing;
+use http::HeaderValue;
 use om_api::Om;
 use runtime::{CallMetricNames, CallMetrics, Clock, Entropy, Shutdown};
 use tokio::net::TcpListener;
@@ -70,6 +71,7 @@ impl Gateway {
         let authenticator =
             Arc::new(Authenticator::new(&config, Arc::clone(&om), Arc::clone(&clock)));
         let iam = IamEndpoint::new(Arc::clone(&om), Arc::clone(&authenticator));
+        let host_id = format!("{:032x}", entropy.u128());
         let shared = Shared {
             iam,
             blocks: BlockClient::new(datanodes, config.blocks.clone()),
@@ -80,7 +82,8 @@ impl Gateway {
             md5_lanes: Md5Lanes::new(config.upload_memory / 4),
             uploads: UploadCache::default(),
             owners: OwnerCache::default(),
-            host_id: format!("{:032x}", entropy.u128()),
+            host_id_header: HeaderValue::from_str(&host_id).expect("hex digits are valid"),
+            host_id,
             om,
             clock,
             entropy,

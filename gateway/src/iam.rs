@@ -61,8 +61,9 @@ pub struct IamRecord {
 impl IamRecord {
     pub fn write_to(self, audit: &mut AuditRecord) {
         audit.operation = self.action.map(Into::into);
-        audit.user = self.user.map(|user| user.0);
-        (audit.access_key, audit.claimed_access_key) = (self.access_key, self.claimed_access_key);
+        audit.user = self.user.map(|user| user.0.into());
+        audit.access_key = self.access_key.map(Into::into);
+        audit.claimed_access_key = self.claimed_access_key;
         (audit.parameters, audit.error) = (self.parameters, self.error);
     }
 }

@@ -4,7 +4,7 @@
 
 use std::net::SocketAddr;
 
-use gateway_core::dates::{format_http_date, format_iso8601};
+use gateway_core::dates::format_http_date;
 use gateway_core::error::ErrorContext;
 use gateway_core::{S3Error, S3ErrorCode};
 
@@ -26,10 +26,10 @@ pub(crate) fn refuse(shared: &Shared, remote: SocketAddr, refusal: Refusal<'_>) 
         host_id: &shared.host_id,
     });
     let record = AuditRecord {
-        time: format_iso8601(now),
+        time: now,
         request_id: request_id.clone(),
-        remote: remote.to_string(),
-        method: method.clone(),
+        remote: remote.to_string().into(),
+        method: method.as_str().into(),
         status: error.status().as_u16(),
         error: Some(error.code().as_str()),
         bytes_out: if method == "HEAD" { 0 } else { xml.len() as u64 },

@@ -1,6 +1,7 @@
 //! Responses: status, headers, and a body that is either buffered or streamed.
 
-use std::io;
+use std::fmt::Display;
+use std::io::{self, Write};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
@@ -9,6 +10,7 @@ use datanode_api::ByteStream;
 use futures_util::Stream;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use http_body::{Body, Frame, SizeHint};
+use smallvec::SmallVec;
 
 pub(crate) type Reply = http::Response<ReplyBody>;
 
@@ -110,7 +112,18 @@ pub(crate) fn set(headers: &mut HeaderMap, name: &'static str, value: impl AsRef
     }
 }
 
+/// Like [`set`], but for the headers of most responses. It does not parse the name, and it formats
+/// a short value without a temporary string.
+pub(crate) fn set_display(headers: &mut HeaderMap, name: HeaderName, value: &dyn Display) {
+    let mut text = SmallVec::<[u8; 64]>::new();
+    // Writing to memory does not fail.
+    let _ = write!(text, "{value}");
+    if let Ok(value) = HeaderValue::from_bytes(&text) {
+        headers.insert(name, value);
+    }
+}
+
 /// Sets the `ETag` header, including the required quotes.
 pub(crate) fn set_etag(headers: &mut HeaderMap, etag: types::ETag) {
-    set(headers, "etag", format!("\"{etag}\""));
+    set_display(headers, header::ETAG, &format_args!("\"{etag}\""));
 }

@@ -112,7 +112,9 @@ fn signed(context: RequestContext, signing: Option<Signing>, now: Timestamp) -> 
 /// Returns the part of the context that comes from the request's headers and parameters.
 fn from_parameters(head: &RequestHead) -> Result<RequestContext, S3Error> {
     let header = |name: &str| head.header(name).ok().flatten().map(|text| text.into_owned());
-    let headers = RequestContext::HEADERS.iter().filter_map(|name| {
+    // A request usually has fewer headers than policies can refer to, so iterate over its own.
+    let headers = head.headers.keys().filter_map(|sent| {
+        let name = RequestContext::HEADERS.iter().find(|name| **name == sent.as_str())?;
         let text = header(name)?;
         let text =
             if *name == "x-amz-copy-source" { plain_source(head).unwrap_or(text) } else { text };

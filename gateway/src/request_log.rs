@@ -5,6 +5,7 @@ use std::sync::Arc;
 use gateway_core::RequestHead;
 use gateway_core::dispatch::S3Operation;
 use om_api::Requester;
+use smol_str::ToSmolStr;
 use types::{BucketPath, ObjectKey};
 
 use crate::access_log::{AccessLogs, Arrival, Entry};
@@ -29,8 +30,8 @@ impl RequestLog {
         arrival: Arrival,
     ) {
         self.bucket = head.bucket_path();
-        self.audit.bucket = self.bucket.as_ref().map(BucketPath::to_string);
-        self.audit.key = head.target.key.as_ref().map(|key| key.as_str().to_owned());
+        self.audit.bucket = self.bucket.as_ref().map(BucketPath::to_smolstr);
+        self.audit.key = head.target.key.as_ref().map(|key| key.as_str().into());
         self.access = Entry::start(logs, head, arrival);
     }
 
@@ -43,8 +44,8 @@ impl RequestLog {
 
     pub(crate) fn set_requester(&mut self, authentication: &Authentication) {
         if let Requester::Signed { access_key, .. } = &authentication.by {
-            self.audit.access_key = Some(access_key.0.clone());
-            self.audit.user = authentication.user.as_ref().map(|user| user.id.0.clone());
+            self.audit.access_key = Some(access_key.0.as_str().into());
+            self.audit.user = authentication.user.as_ref().map(|user| user.id.0.as_str().into());
         }
         if let Some(entry) = &mut self.access {
             entry.set_requester(authentication.user.as_ref().map(|user| &user.id));
@@ -53,7 +54,7 @@ impl RequestLog {
 
     /// Records an object key taken from the request body.
     pub(crate) fn set_key(&mut self, key: &ObjectKey) {
-        self.audit.key = Some(key.as_str().to_owned());
+        self.audit.key = Some(key.as_str().into());
         if let Some(entry) = &mut self.access {
             entry.set_key(key);
         }

@@ -67,6 +67,8 @@ struct Inner {
     /// Reads waiting for the next round of [`reads`]. The channel can be unbounded, because the
     /// number of calls in flight is limited elsewhere.
     readers: mpsc::UnboundedSender<Reader>,
+    /// Counts linearizable reads.
+    reads: metrics::Counter,
     leadership: watch::Receiver<Leadership>,
     /// Term in which [`reads`] last confirmed leadership, or zero if it has not done so since
     /// startup.
@@ -132,6 +134,7 @@ impl Group {
             contact,
             config,
             readers,
+            reads: metrics::counter!("raft_reads"),
             leadership,
             confirmed_term: AtomicU64::new(0),
             durable,
@@ -348,7 +351,7 @@ impl Group {
     /// whether they still follow it, and one round of requests serves all waiting reads.
     pub async fn read_barrier(&self, deadline: Instant) -> Result<(), ProposeError> {
         if self.can_read_alone() {
-            metrics::counter!("raft_reads").increment(1);
+            self.0.reads.increment(1);
             return Ok(());
         }
         self.confirm_leadership(deadline).await

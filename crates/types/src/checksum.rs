@@ -2,7 +2,9 @@
 
 use std::fmt;
 
-use minicbor::{Decode, Encode};
+use minicbor::encode::{Error, Write};
+use minicbor::{Decode, Encode, Encoder};
+use smallvec::SmallVec;
 
 use crate::ObjectId;
 
@@ -70,13 +72,21 @@ pub enum ChecksumType {
 }
 
 /// A digest whose length matches its algorithm.
-#[derive(Clone, PartialEq, Eq, Hash, Encode)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Checksum {
+    algorithm: ChecksumAlgorithm,
+    /// Most objects have a CRC, which fits without an allocation.
+    digest: SmallVec<[u8; 16]>,
+}
+
+/// Encoded form of a [`Checksum`].
+#[derive(Encode, Decode)]
+struct RawChecksum<'b> {
     #[n(0)]
     algorithm: ChecksumAlgorithm,
-    #[n(1)]
+    #[b(1)]
     #[cbor(with = "minicbor::bytes")]
-    digest: Vec<u8>,
+    digest: &'b [u8],
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -86,7 +96,7 @@ pub struct InvalidChecksum;
 impl Checksum {
     pub fn new(algorithm: ChecksumAlgorithm, digest: &[u8]) -> Result<Self, InvalidChecksum> {
         if digest.len() == algorithm.digest_bytes() {
-            Ok(Self { algorithm, digest: digest.to_vec() })
+            Ok(Self { algorithm, digest: SmallVec::from_slice(digest) })
         } else {
             Err(InvalidChecksum)
         }
@@ -101,18 +111,16 @@ impl Checksum {
     }
 }
 
+impl<C> Encode<C> for Checksum {
+    fn encode<W: Write>(&self, e: &mut Encoder<W>, ctx: &mut C) -> Result<(), Error<W::Error>> {
+        RawChecksum { algorithm: self.algorithm, digest: &self.digest }.encode(e, ctx)
+    }
+}
+
 impl<'b, C> Decode<'b, C> for Checksum {
     fn decode(d: &mut minicbor::Decoder<'b>, ctx: &mut C) -> Result<Self, minicbor::decode::Error> {
-        #[derive(Decode)]
-        struct Raw {
-            #[n(0)]
-            algorithm: ChecksumAlgorithm,
-            #[n(1)]
-            #[cbor(with = "minicbor::bytes")]
-            digest: Vec<u8>,
-        }
-        let raw: Raw = d.decode_with(ctx)?;
-        Self::new(raw.algorithm, &raw.digest).map_err(minicbor::decode::Error::message)
+        let raw: RawChecksum<'b> = d.decode_with(ctx)?;
+        Self::new(raw.algorithm, raw.digest).map_err(minicbor::decode::Error::message)
     }
 }
 

@@ -1,10 +1,11 @@
 //! User-supplied names. They are validated on parsing, so every [`BucketName`] and [`ObjectKey`] is
-//! valid in S3.
+//! valid in S3. Cloning a name does not allocate.
 
 use std::fmt;
-use std::sync::LazyLock;
 
-use minicbor::{Decode, Encode};
+use minicbor::encode::{Error, Write};
+use minicbor::{Decode, Encode, Encoder};
+use smol_str::SmolStr;
 
 /// Reason why a name is invalid. These messages are returned to the client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -20,18 +21,27 @@ pub enum InvalidName {
 macro_rules! checked_name {
     ($(#[$doc:meta])* $name:ident, $check:ident) => {
         $(#[$doc])*
-        #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Encode)]
-        #[cbor(transparent)]
-        pub struct $name(String);
+        #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        pub struct $name(SmolStr);
 
         impl $name {
             pub fn parse(text: &str) -> Result<Self, InvalidName> {
                 $check(text)?;
-                Ok(Self(text.to_owned()))
+                Ok(Self(text.into()))
             }
 
             pub fn as_str(&self) -> &str {
                 &self.0
+            }
+        }
+
+        impl<C> Encode<C> for $name {
+            fn encode<W: Write>(
+                &self,
+                e: &mut Encoder<W>,
+                _: &mut C,
+            ) -> Result<(), Error<W::Error>> {
+                e.str(&self.0)?.ok()
             }
         }
 
@@ -66,7 +76,7 @@ checked_name! {
     VolumeName, check_label_form
 }
 
-static S3V: LazyLock<VolumeName> = LazyLock::new(|| VolumeName("s3v".to_owned()));
+static S3V: VolumeName = VolumeName(SmolStr::new_inline("s3v"));
 
 impl VolumeName {
     /// The default volume, shared by accounts that do not have their own.
@@ -79,7 +89,7 @@ impl VolumeName {
     }
 
     pub fn is_s3v(&self) -> bool {
-        *self == *S3V
+        *self == S3V
     }
 }
 

@@ -1,7 +1,9 @@
 //! S3 date and time formats. All times are in UTC.
 
+use std::fmt::Display;
 use std::time::{Duration, SystemTime};
 
+use smol_str::SmolStr;
 use time::format_description::well_known::{Rfc2822, Rfc3339};
 use time::{Date, Month, OffsetDateTime, PrimitiveDateTime, Time};
 use types::Timestamp;
@@ -14,15 +16,25 @@ const LAST: u64 = 253_402_300_799_999;
 
 /// Formats a time for headers such as `Last-Modified`: `Sun, 06 Nov 1994 08:49:37 GMT`.
 pub fn format_http_date(at: Timestamp) -> String {
-    httpdate::fmt_http_date(SystemTime::UNIX_EPOCH + Duration::from_millis(at.0.min(LAST)))
+    http_date(at).to_string()
+}
+
+/// Like [`format_http_date`], but does not allocate.
+pub fn http_date(at: Timestamp) -> impl Display {
+    httpdate::HttpDate::from(SystemTime::UNIX_EPOCH + Duration::from_millis(at.0.min(LAST)))
 }
 
 /// Formats a time for XML bodies: `1994-11-06T08:49:37.000Z`.
 pub fn format_iso8601(at: Timestamp) -> String {
+    iso8601(at).as_str().to_owned()
+}
+
+/// Like [`format_iso8601`], but does not allocate.
+pub fn iso8601(at: Timestamp) -> TimeText<24> {
     let [year, month, day, hour, minute, second] = civil(at);
     let millisecond = (at.0.min(LAST) % 1000) as u32;
     fill(
-        "0000-00-00T00:00:00.000Z",
+        b"0000-00-00T00:00:00.000Z",
         &[
             (4, year),
             (7, month),
@@ -35,10 +47,20 @@ pub fn format_iso8601(at: Timestamp) -> String {
     )
 }
 
+/// A formatted time of `N` ASCII characters.
+#[derive(Debug, Clone, Copy)]
+pub struct TimeText<const N: usize>([u8; N]);
+
+impl<const N: usize> TimeText<N> {
+    pub fn as_str(&self) -> &str {
+        str::from_utf8(&self.0).expect("templates and digits are ASCII")
+    }
+}
+
 /// Writes numbers into a zero-filled template. Each field is an `(end offset, value)` pair. This
 /// runs for every request and every listed object, and `format!` is slow at padding.
-fn fill(template: &str, fields: &[(usize, u32)]) -> String {
-    let mut text = template.as_bytes().to_vec();
+fn fill<const N: usize>(template: &[u8; N], fields: &[(usize, u32)]) -> TimeText<N> {
+    let mut text = *template;
     for &(mut end, mut value) in fields {
         while value > 0 {
             end -= 1;
@@ -46,7 +68,7 @@ fn fill(template: &str, fields: &[(usize, u32)]) -> String {
             value /= 10;
         }
     }
-    String::from_utf8(text).expect("only digits were replaced")
+    TimeText(text)
 }
 
 /// Formats the timestamp of a bucket, object, part or upload for XML bodies:
@@ -55,14 +77,24 @@ fn fill(template: &str, fields: &[(usize, u32)]) -> String {
 /// Like S3, it truncates the time to whole seconds, the precision of `Last-Modified`. Clients that
 /// compare a listing with a HEAD response therefore see no difference.
 pub fn format_xml_time(at: Timestamp) -> String {
-    format_iso8601(Timestamp(at.0 - at.0 % 1000))
+    xml_time(at).as_str().to_owned()
+}
+
+/// Like [`format_xml_time`], but does not allocate.
+pub(crate) fn xml_time(at: Timestamp) -> TimeText<24> {
+    iso8601(Timestamp(at.0 - at.0 % 1000))
 }
 
 /// Formats a time for Signature Version 4: `19941106T084937Z`.
 pub fn format_iso_basic(at: Timestamp) -> String {
+    iso_basic(at).as_str().to_owned()
+}
+
+/// Like [`format_iso_basic`], but does not allocate.
+pub(crate) fn iso_basic(at: Timestamp) -> TimeText<16> {
     let [year, month, day, hour, minute, second] = civil(at);
     let fields = [(4, year), (6, month), (8, day), (11, hour), (13, minute), (15, second)];
-    fill("00000000T000000Z", &fields)
+    fill(b"00000000T000000Z", &fields)
 }
 
 /// Formats a time for access logs: `06/Nov/1994:08:49:37 +0000`.
@@ -94,9 +126,9 @@ pub(crate) fn civil(at: Timestamp) -> [u32; 6] {
 }
 
 /// Formats the date of a credential scope: `19941106`.
-pub fn format_scope_date(at: Timestamp) -> String {
+pub fn format_scope_date(at: Timestamp) -> SmolStr {
     let [year, month, day, ..] = civil(at);
-    fill("00000000", &[(4, year), (6, month), (8, day)])
+    fill(b"00000000", &[(4, year), (6, month), (8, day)]).as_str().into()
 }
 
 /// Parses `19941106T084937Z` and no other format.
@@ -133,9 +165,10 @@ pub fn parse_iso8601(text: &str) -> Option<Timestamp> {
     u64::try_from(at.unix_timestamp_nanos() / 1_000_000).ok().map(Timestamp)
 }
 
+/// Converts a time to UTC, without its milliseconds.
 fn utc(at: Timestamp) -> OffsetDateTime {
-    let nanos = i128::from(at.0.min(LAST)) * 1_000_000;
-    OffsetDateTime::from_unix_timestamp_nanos(nanos).unwrap_or(OffsetDateTime::UNIX_EPOCH)
+    let seconds = (at.0.min(LAST) / 1000).cast_signed();
+    OffsetDateTime::from_unix_timestamp(seconds).unwrap_or(OffsetDateTime::UNIX_EPOCH)
 }
 
 /// Parses the date format used in e-mail, `Sun, 6 Nov 1994 08:49:37 -0000`. The time zone may also

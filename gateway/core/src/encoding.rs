@@ -20,6 +20,11 @@ pub(crate) fn is_unreserved(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_' | b'~')
 }
 
+/// Returns whether [`percent_encode`] with [`Slash::Kept`] would leave this text unchanged.
+pub(crate) fn is_encoded_path(text: &str) -> bool {
+    text.bytes().all(|byte| is_unreserved(byte) || byte == b'/')
+}
+
 /// Percent-encodes everything except `A-Z a-z 0-9 - . _ ~`, with upper-case hexadecimal digits, as
 /// Signature Version 4 requires
 /// (<https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-header-based-auth.html>).
@@ -77,6 +82,15 @@ pub fn percent_decode(text: &str) -> Result<String, S3Error> {
     String::from_utf8(out).map_err(|_| invalid())
 }
 
+/// Like [`percent_decode`], but borrows text that contains nothing to decode.
+pub(crate) fn percent_decode_borrowed(text: &str) -> Result<Cow<'_, str>, S3Error> {
+    if text.bytes().any(|byte| matches!(byte, b'%' | b'+' | 0)) {
+        percent_decode(text).map(Cow::Owned)
+    } else {
+        Ok(Cow::Borrowed(text))
+    }
+}
+
 fn hex_digit(byte: u8) -> Option<u8> {
     char::from(byte).to_digit(16).and_then(|digit| u8::try_from(digit).ok())
 }
@@ -114,6 +128,14 @@ pub fn to_latin1(text: &str) -> Vec<u8> {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+
+    #[test]
+    fn borrowing_does_not_change_the_result_of_decoding() {
+        for text in ["", "a/b", "ü", "a+b", "a%20b", "100%", "a\0b"] {
+            let borrowed = percent_decode_borrowed(text).map(Cow::into_owned);
+            assert_eq!(borrowed.ok(), percent_decode(text).ok(), "{text:?}");
+        }
+    }
 
     #[test]
     fn a_plus_decodes_to_a_space_and_its_escape_to_a_plus() {

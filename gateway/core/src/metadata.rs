@@ -63,15 +63,23 @@ impl Metadata {
 
     /// Adds the metadata headers to a GET or HEAD response.
     pub fn write(&self, headers: &mut HeaderMap) {
-        let content_type = self.content_type.as_deref().unwrap_or(DEFAULT_CONTENT_TYPE);
-        insert(headers, header::CONTENT_TYPE, content_type);
+        match &self.content_type {
+            Some(content_type) => insert(headers, header::CONTENT_TYPE, content_type),
+            None => {
+                let default = const { HeaderValue::from_static(DEFAULT_CONTENT_TYPE) };
+                headers.insert(header::CONTENT_TYPE, default);
+            }
+        }
         for (name, value) in [
             (header::CACHE_CONTROL, &self.cache_control),
             (header::CONTENT_DISPOSITION, &self.content_disposition),
             (header::CONTENT_ENCODING, &self.content_encoding),
             (header::CONTENT_LANGUAGE, &self.content_language),
             (header::EXPIRES, &self.expires),
-            (HeaderName::from_static("x-amz-website-redirect-location"), &self.website_redirect),
+            (
+                const { HeaderName::from_static("x-amz-website-redirect-location") },
+                &self.website_redirect,
+            ),
         ] {
             if let Some(value) = value {
                 insert(headers, name, value);
@@ -128,7 +136,11 @@ impl ResponseOverrides {
 fn insert(headers: &mut HeaderMap, name: HeaderName, value: &str) {
     // Stored values arrived in headers, so they should all be valid. Leave out an invalid value
     // instead of failing the response.
-    if let Ok(value) = HeaderValue::from_bytes(&to_latin1(value)) {
+    let value = match value.is_ascii() {
+        true => HeaderValue::from_str(value),
+        false => HeaderValue::from_bytes(&to_latin1(value)),
+    };
+    if let Ok(value) = value {
         headers.insert(name, value);
     }
 }

@@ -11,11 +11,11 @@ use axum::body::{Body, HttpBody};
 use axum::extract::Request;
 use axum::response::Response;
 use bytes::Bytes;
-use gateway_core::dates::format_iso8601;
 use gateway_core::encoding::from_latin1;
 use gateway_core::proxies::Client;
 use http::{HeaderMap, header};
 use http_body::{Frame, SizeHint};
+use smol_str::ToSmolStr;
 use tower::{Layer, Service};
 
 use super::{ChangedResponse, ResponseChange};
@@ -64,16 +64,16 @@ fn start_record(exchange: &Exchange, headers: &HeaderMap) -> AuditRecord {
     let proxy = exchange.peer.filter(|peer| client.address != Client::direct(*peer).address);
     let remote = match (client.address, exchange.peer) {
         // Omit the port, because it belongs to the proxy's connection.
-        (Some(address), _) if proxy.is_some() => address.to_string(),
-        (Some(_), Some(peer)) => peer.address.to_string(),
-        _ => "-".to_owned(),
+        (Some(address), _) if proxy.is_some() => address.to_smolstr(),
+        (Some(_), Some(peer)) => peer.address.to_smolstr(),
+        _ => "-".into(),
     };
     AuditRecord {
-        time: format_iso8601(exchange.arrival.at),
+        time: exchange.arrival.at,
         request_id: exchange.request_id.clone(),
         remote,
         proxy: proxy.map(|peer| peer.address.to_string()),
-        method: exchange.method.as_str().to_owned(),
+        method: exchange.method.as_str().into(),
         user_agent: headers
             .get(header::USER_AGENT)
             .map(|value| from_latin1(value.as_bytes()).into_owned()),

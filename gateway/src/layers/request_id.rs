@@ -6,7 +6,7 @@ use std::task::{Context, Poll};
 
 use axum::extract::Request;
 use axum::response::Response;
-use http::{HeaderValue, header};
+use http::{HeaderName, HeaderValue, header};
 use runtime::{ForRequest, for_request};
 use tower::{Layer, Service};
 
@@ -59,9 +59,11 @@ pub(crate) struct NameResponse(Arc<Exchange>);
 impl ResponseChange for NameResponse {
     fn apply(self, mut response: Response) -> Response {
         let headers = response.headers_mut();
-        reply::set(headers, "x-amz-request-id", &self.0.request_id);
-        reply::set(headers, "x-amz-id-2", &self.0.shared.host_id);
-        headers.insert(header::SERVER, HeaderValue::from_static("Trioxide"));
+        let request_id = const { HeaderName::from_static("x-amz-request-id") };
+        reply::set_display(headers, request_id, &self.0.request_id);
+        let host_id = self.0.shared.host_id_header.clone();
+        headers.insert(const { HeaderName::from_static("x-amz-id-2") }, host_id);
+        headers.insert(header::SERVER, const { HeaderValue::from_static("Trioxide") });
         response
     }
 }

@@ -12,7 +12,7 @@ use types::{BucketPath, VersionId};
 
 use super::attributes::owner;
 use super::head_bucket::get_bucket;
-use super::page::to_object;
+use super::page::{Owners, to_object};
 use crate::context::OpContext;
 use crate::operation::{Operation, S3Request};
 use crate::rejections::call_failed;
@@ -36,16 +36,17 @@ impl Operation for ListObjectVersions {
         let last = page.entries.last().filter(|_| page.more).map(name);
         let mut listed =
             Listed { entries: Vec::with_capacity(page.entries.len()), common_prefixes: Vec::new() };
+        let mut owners = Owners::default();
         for entry in page.entries {
             match entry {
                 VersionEntry::CommonPrefix(prefix) => listed.common_prefixes.push(prefix),
                 VersionEntry::Object { object, version, is_latest } => {
-                    let kind = VersionKind::Object(to_object(object));
+                    let kind = VersionKind::Object(to_object(object, &mut owners));
                     listed.entries.push(ListedVersion { kind, version_id: version, is_latest });
                 }
                 VersionEntry::DeleteMarker { marker, version, is_latest } => {
                     let kind = VersionKind::DeleteMarker(ListedMarker {
-                        key: marker.key.as_str().to_owned(),
+                        key: marker.key,
                         last_modified: marker.last_modified,
                         owner: owner(&marker.owner),
                     });

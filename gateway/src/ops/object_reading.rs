@@ -1,7 +1,7 @@
 //! Code shared by GetObject and HeadObject: the lookup, the conditions, the range and the headers.
 
 use gateway_core::conditions::{IfRange, ReadConditions, ReadVerdict};
-use gateway_core::dates::{format_http_date, format_iso8601};
+use gateway_core::dates::{format_http_date, format_iso8601, http_date};
 use gateway_core::encryption::CustomerKey;
 use gateway_core::metadata::ResponseOverrides;
 use gateway_core::range::{ByteRange, RangeRequest};
@@ -21,7 +21,7 @@ use crate::context::OpContext;
 use crate::data::ObjectSource;
 use crate::operation::S3Request;
 use crate::rejections::{call_failed, no_such_key, precondition_failed};
-use crate::reply::{self, Reply, ReplyBody, set};
+use crate::reply::{self, Reply, ReplyBody, set, set_display};
 
 /// The portion of the object to read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -276,10 +276,10 @@ impl ObjectReply {
         let headers = reply.headers_mut();
         to_metadata(&info.attributes).write(headers);
         self.overrides.write(headers);
-        set(headers, "accept-ranges", "bytes");
-        set(headers, "last-modified", format_http_date(info.last_modified));
+        headers.insert(header::ACCEPT_RANGES, const { HeaderValue::from_static("bytes") });
+        set_display(headers, header::LAST_MODIFIED, &http_date(info.last_modified));
         reply::set_etag(headers, info.etag);
-        set(headers, "content-length", self.range.map_or(0, ByteRange::length).to_string());
+        set_display(headers, header::CONTENT_LENGTH, &self.range.map_or(0, ByteRange::length));
         if let Some(range) = self.range.filter(|_| is_part) {
             set(headers, "content-range", range.content_range(info.size));
         }

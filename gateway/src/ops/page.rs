@@ -1,9 +1,11 @@
 //! Pagination shared by the three key listing operations.
 
+use std::sync::Arc;
+
 use gateway_core::S3Error;
 use gateway_core::listing::{ListScope, PageStart};
-use gateway_core::xml::{Listed, ListedObject};
-use om_api::{BucketPurpose, KeyPage, KeySummary, ListEntry, ListKeys, ListStart};
+use gateway_core::xml::{Listed, ListedObject, Owner};
+use om_api::{BucketPurpose, DisplayUser, KeyPage, KeySummary, ListEntry, ListKeys, ListStart};
 use rpc::CallError;
 use types::BucketPath;
 
@@ -67,23 +69,51 @@ fn to_page(page: KeyPage) -> Page {
     });
     let mut listed =
         Listed { entries: Vec::with_capacity(page.entries.len()), common_prefixes: Vec::new() };
+    let mut owners = Owners::default();
     for entry in page.entries {
         match entry {
-            ListEntry::Key(key) => listed.entries.push(to_object(key)),
+            ListEntry::Key(key) => listed.entries.push(to_object(key, &mut owners)),
             ListEntry::CommonPrefix(prefix) => listed.common_prefixes.push(prefix),
         }
     }
     Page { listed, last, next }
 }
 
-pub(super) fn to_object(key: KeySummary) -> ListedObject {
+/// Converts the owners in a listing. Consecutive objects with the same owner share one value.
+#[derive(Default)]
+pub(super) struct Owners(Option<Arc<Owner>>);
+
+impl Owners {
+    fn get(&mut self, user: &DisplayUser) -> Arc<Owner> {
+        self.0.take_if(|last| last.id != user.id.0);
+        Arc::clone(self.0.get_or_insert_with(|| Arc::new(owner(user))))
+    }
+}
+
+pub(super) fn to_object(key: KeySummary, owners: &mut Owners) -> ListedObject {
     ListedObject {
-        key: key.key.as_str().to_owned(),
+        key: key.key,
         last_modified: key.last_modified,
         etag: key.etag,
         size: key.size,
-        owner: Some(owner(&key.owner)),
+        owner: Some(owners.get(&key.owner)),
         checksum: key.checksum,
         storage_class: key.storage_class,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use om_api::UserId;
+
+    use super::*;
+
+    #[test]
+    fn each_object_keeps_its_own_owner() {
+        let mut owners = Owners::default();
+        for id in ["ada", "ada", "bob", "ada"] {
+            let user = DisplayUser { id: UserId(id.to_owned()), display_name: id.to_uppercase() };
+            assert_eq!(*owners.get(&user), owner(&user));
+        }
     }
 }

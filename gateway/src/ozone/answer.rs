@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use gateway_core::dates::format_iso8601;
 use ozone_core::messages::files::KeyArgs;
 use ozone_core::messages::namespace::{AclInfo, AclObject};
 use ozone_core::messages::om::{
@@ -111,15 +110,15 @@ impl FrontEnd {
     ) {
         let now = self.shared.clock.now();
         let record = AuditRecord {
-            time: format_iso8601(began),
+            time: began,
             request_id: command.id().to_string(),
-            remote: command.caller.remote.to_string(),
-            access_key: Some(command.caller.access_key.0.clone()),
-            user: Some(command.caller.user.id.0.clone()),
-            method: "RPC".to_owned(),
+            remote: command.caller.remote.to_string().into(),
+            access_key: Some(command.caller.access_key.0.as_str().into()),
+            user: Some(command.caller.user.id.0.as_str().into()),
+            method: "RPC".into(),
             operation: Some(format!("ozone:{}", kind.as_str()).into()),
-            bucket: names.bucket,
-            key: names.key,
+            bucket: names.bucket.map(Into::into),
+            key: names.key.map(Into::into),
             parameters: AuditParameters::new(&names.parameters),
             status: http_status(status),
             error: (status != Status::Ok).then(|| status.as_str()),

@@ -45,7 +45,7 @@ impl<'a> Command<'a> {
         };
         let authentication = Authentication {
             by: caller.by.clone().with_context(context),
-            user: Some(caller.user.clone()),
+            user: Some(caller.user.clone().into()),
             ..Authentication::anonymous_requester()
         };
         let body = RequestBody::new(Body::empty(), Duration::ZERO, false, Arc::default());

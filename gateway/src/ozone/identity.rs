@@ -5,7 +5,6 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use bytes::Bytes;
-use gateway_core::dates::format_iso8601;
 use gateway_core::{S3Error, S3ErrorCode};
 use om_api::{
     AccessKeyId, Denied, DisplayUser, Requester, SigningKey, SigningKeyRejected, SigningKeyRequest,
@@ -170,11 +169,11 @@ impl FrontEnd {
         };
         let ids = CallIds::new(self.shared.entropy.u128());
         let record = AuditRecord {
-            time: format_iso8601(self.shared.clock.now()),
+            time: self.shared.clock.now(),
             request_id: ids.request().to_string(),
-            remote: remote.to_string(),
+            remote: remote.to_string().into(),
             claimed_access_key: claimed,
-            method: "RPC".to_owned(),
+            method: "RPC".into(),
             operation: Some("ozone:Login".into()),
             status: 403,
             error: Some("AccessDenied"),

@@ -75,7 +75,11 @@ impl Om for MemoryOm {
             return reject(SigningKeyRejected::NoSuchAccessKey);
         }
         let (secret, secret_version) = self.state().secret.clone();
-        let scope = Scope { date: request.date, region: request.region, service: request.service };
+        let scope = Scope {
+            date: request.date.into(),
+            region: request.region.into(),
+            service: request.service.into(),
+        };
         let key = *Derived::derive(&secret, &scope).as_bytes();
         Ok(SigningKey { key, secret_version, user: user(), token: None, volume: None })
     }

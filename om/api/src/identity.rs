@@ -7,8 +7,8 @@ use minicbor::{Decode, Encode};
 use om_types::{AccessKeyId, Denied, UserId};
 use types::{BucketId, VolumeName};
 
-use crate::RequestContext;
 use crate::accounts::AccountNames;
+use crate::{RequestContext, Shared};
 
 /// A secret access key. It is never printed or logged.
 #[derive(Clone, PartialEq, Eq, Encode, Decode)]
@@ -28,7 +28,7 @@ pub enum Requester {
     Anonymous {
         /// `None` if the request does not come from a client.
         #[n(0)]
-        context: Option<Box<RequestContext>>,
+        context: Option<Shared<RequestContext>>,
     },
     #[n(1)]
     Signed {
@@ -39,7 +39,7 @@ pub enum Requester {
         #[n(1)]
         secret_version: u64,
         #[n(2)]
-        context: Option<Box<RequestContext>>,
+        context: Option<Shared<RequestContext>>,
     },
     /// Trioxide itself, for example when provisioning the configured users and buckets.
     #[n(2)]
@@ -73,7 +73,7 @@ impl Requester {
     pub fn with_context(mut self, known: RequestContext) -> Self {
         match &mut self {
             Self::Anonymous { context } | Self::Signed { context, .. } => {
-                *context = Some(Box::new(known))
+                *context = Some(known.into())
             }
             Self::System | Self::LogDelivery { .. } => {}
         }

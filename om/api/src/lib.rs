@@ -23,6 +23,7 @@ mod keys;
 mod listing;
 mod moves;
 mod services;
+mod shared;
 mod uploads;
 mod volumes;
 
@@ -74,6 +75,7 @@ pub use listing::{
 };
 pub use moves::{FinishMove, LocateMove, MoveOffer, MovePieces, MoveRejected, MoveWork};
 pub use services::{ServiceInfo, ServiceKind, ServicePort};
+pub use shared::Shared;
 pub use uploads::{
     AbortUpload, AbortUploadRejected, CommitPart, CommitPartRejected, CompleteUpload,
     CompleteUploadRejected, CopyPart, CopyPartRejected, CreateUpload, CreateUploadRejected,

@@ -4,7 +4,7 @@ use minicbor::{Decode, Encode};
 use om_types::{ListStart, VersionStart};
 use types::{BucketPath, ChecksumAlgorithm, ChecksumType, ETag, ObjectKey, Timestamp, VersionId};
 
-use crate::{DisplayUser, Requester};
+use crate::{DisplayUser, Requester, Shared};
 
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct ListKeys {
@@ -42,7 +42,7 @@ pub struct KeySummary {
     #[n(4)]
     pub storage_class: Option<String>,
     #[n(5)]
-    pub owner: DisplayUser,
+    pub owner: Shared<DisplayUser>,
     #[n(6)]
     pub checksum: Option<(ChecksumAlgorithm, ChecksumType)>,
 }

@@ -1,6 +1,6 @@
 //! Creates, deletes, describes and lists buckets.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 
 use bucket_config::OwnershipControls;
 use bucket_config::access::ObjectOwnership;
@@ -20,23 +20,33 @@ use crate::convert::IntoApi;
 /// Cache of display names for one reply. Each user is looked up only once.
 pub(super) struct Names<'t> {
     tables: &'t dyn ReadTables,
-    known: HashMap<UserId, String>,
+    /// Most replies have one user, so comparing ids is faster than hashing them.
+    known: BTreeMap<UserId, api::Shared<api::DisplayUser>>,
 }
 
 impl<'t> Names<'t> {
     pub(super) fn new(tables: &'t dyn ReadTables) -> Self {
-        Self { tables, known: HashMap::new() }
+        Self { tables, known: BTreeMap::new() }
     }
 
     /// Resolves a user's display name, falling back to the id if the user was deleted.
     pub(super) fn show(&mut self, id: &UserId) -> Result<api::DisplayUser, StorageFault> {
-        if let Some(name) = self.known.get(id) {
-            return Ok(api::DisplayUser { id: id.clone(), display_name: name.clone() });
+        self.shared(id).map(|user| api::DisplayUser::clone(&user))
+    }
+
+    /// Like [`Self::show`], but does not copy the user.
+    pub(super) fn shared(
+        &mut self,
+        id: &UserId,
+    ) -> Result<api::Shared<api::DisplayUser>, StorageFault> {
+        if let Some(user) = self.known.get(id) {
+            return Ok(user.clone());
         }
         let display_name = namespace::user(self.tables, id)?
             .map_or_else(|| id.0.clone(), |user| user.display_name);
-        self.known.insert(id.clone(), display_name.clone());
-        Ok(api::DisplayUser { id: id.clone(), display_name })
+        let user = api::Shared::from(api::DisplayUser { id: id.clone(), display_name });
+        self.known.insert(id.clone(), user.clone());
+        Ok(user)
     }
 }
 

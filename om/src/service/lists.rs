@@ -2,8 +2,8 @@
 
 use om_access::{Action, Target};
 use om_api as api;
-use om_core::listing::{self, ListEntry, VersionEntry};
-use om_core::rows::{KeyHead, VersionHead};
+use om_core::listing::{self, ListEntry, ListedObject, VersionEntry};
+use om_core::rows::VersionHead;
 use rpc::{CallContext, CallError};
 use tables::StorageFault;
 use types::ObjectKey;
@@ -45,13 +45,11 @@ impl OmService {
                     listing::list_keys(tables, bucket.id, prefix, delimiter, start, limit)?
                 };
                 let mut names = Names::new(tables);
-                let entries = page.entries.into_iter().map(|entry| show(entry, &mut names));
-                Ok(api::KeyPage {
-                    entries: entries.collect::<Result<_, _>>()?,
-                    next: page.next,
-                    seeks: page.seeks,
-                    needed_acl,
-                })
+                let mut entries = Vec::with_capacity(page.entries.len());
+                for entry in page.entries {
+                    entries.push(show(entry, &mut names)?);
+                }
+                Ok(api::KeyPage { entries, next: page.next, seeks: page.seeks, needed_acl })
             })
             .await
     }
@@ -98,23 +96,23 @@ impl OmService {
 fn show(entry: ListEntry, names: &mut Names<'_>) -> Result<api::ListEntry, StorageFault> {
     Ok(match entry {
         ListEntry::CommonPrefix(prefix) => api::ListEntry::CommonPrefix(prefix),
-        ListEntry::Key(key, head) => api::ListEntry::Key(summary(key, head, names)?),
+        ListEntry::Key(key, object) => api::ListEntry::Key(summary(key, object, names)?),
     })
 }
 
 fn summary(
     key: ObjectKey,
-    head: KeyHead,
+    object: ListedObject,
     names: &mut Names<'_>,
 ) -> Result<api::KeySummary, StorageFault> {
     Ok(api::KeySummary {
         key,
-        size: head.size,
-        etag: head.etag,
-        last_modified: head.modified,
-        storage_class: head.storage_class,
-        owner: names.show(&head.owner)?,
-        checksum: head.checksum.map(|checksum| (checksum.checksum.algorithm(), checksum.kind)),
+        size: object.size,
+        etag: object.etag,
+        last_modified: object.modified,
+        storage_class: object.storage_class,
+        owner: names.shared(&object.owner)?,
+        checksum: object.checksum,
     })
 }
 
@@ -126,7 +124,8 @@ fn show_version(
         VersionEntry::CommonPrefix(prefix) => api::VersionEntry::CommonPrefix(prefix),
         VersionEntry::Version { key, head: VersionHead::Object(head), is_latest } => {
             let version = head.version;
-            api::VersionEntry::Object { object: summary(key, head, names)?, version, is_latest }
+            let object = summary(key, head.into(), names)?;
+            api::VersionEntry::Object { object, version, is_latest }
         }
         VersionEntry::Version { key, head: VersionHead::Marker(marker), is_latest } => {
             api::VersionEntry::DeleteMarker {

@@ -35,7 +35,7 @@ const MAX_READERS: usize = 4096;
 pub(super) async fn serve(group: Group, mut queue: mpsc::UnboundedReceiver<Reader>) {
     let mut readers = Vec::new();
     while queue.recv_many(&mut readers, MAX_READERS).await > 0 {
-        metrics::counter!("raft_reads").increment(readers.len() as u64);
+        group.0.reads.increment(readers.len() as u64);
         let outcome = group.confirm_reads().await;
         for reader in readers.drain(..) {
             // The receiver has been dropped if the read timed out.

@@ -1,6 +1,7 @@
 //! Presents a merged view of several layers: in-memory changes, newest first, on top of the rows on
 //! disk.
 
+use smallvec::SmallVec;
 use tables::{ReadTables, StorageFault, Table, Visit, Visitor, WriteTables};
 
 use super::faults::Faults;
@@ -12,7 +13,7 @@ use super::store::{Cursor, Pinned};
 pub(super) struct Layers<'a> {
     /// Newest first: the batch that is being applied, the changes since the last flush, the changes
     /// that are being flushed.
-    pub(super) overlays: Vec<&'a Overlay>,
+    pub(super) overlays: SmallVec<[&'a Overlay; 8]>,
     pub(super) pinned: &'a Pinned,
     pub(super) stats: &'a Stats,
     pub(super) faults: &'a Faults,

@@ -166,12 +166,15 @@ impl<C: Core> TableMachine<C> {
     ) -> Result<Vec<Bytes>, StorageFault> {
         let shared = &*self.shared;
         let view = shared.view();
-        let mut changes = Batch { changes: Overlay::default(), below: view.layers(shared) };
         let mut answers = shared.answers.lock();
-        let replies: Result<Vec<Bytes>, StorageFault> =
-            batch.iter().map(|entry| self.apply_one(entry, &mut answers, &mut changes)).collect();
-        let replies = replies?;
-        let changes = changes.changes;
+        let (replies, changes) = {
+            let mut changes = Batch { changes: Overlay::default(), below: view.layers(shared) };
+            let replies: Result<Vec<Bytes>, StorageFault> = batch
+                .iter()
+                .map(|entry| self.apply_one(entry, &mut answers, &mut changes))
+                .collect();
+            (replies?, changes.changes)
+        };
         // Drop the view first, because a layer that is still referenced would be copied.
         drop(view);
         let mut current = shared.current.write();

@@ -5,6 +5,8 @@ use std::collections::btree_map;
 use std::ops::Bound;
 use std::sync::Arc;
 
+use smallvec::SmallVec;
+
 /// Returns the sort key used in all layers: the table id followed by the row key.
 pub(super) fn row_key(table: u8, key: &[u8]) -> Vec<u8> {
     let mut row = Vec::with_capacity(1 + key.len());
@@ -83,8 +85,8 @@ impl Overlay {
 /// of layers low, and each change is copied only a few times, no matter how long readers take.
 #[derive(Debug, Default, Clone)]
 pub(super) struct Overlays {
-    /// Layers, oldest first.
-    layers: Vec<Arc<Overlay>>,
+    /// Layers, oldest first. Every read clones this list, which is usually short.
+    layers: SmallVec<[Arc<Overlay>; 4]>,
 }
 
 /// Size ratio for merging layers: a layer is merged into the one below it once it is at least a

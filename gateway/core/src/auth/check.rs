@@ -2,7 +2,9 @@
 
 use types::{Millis, Timestamp};
 
-use super::canonical::{canonical_path, canonical_request, canonical_variants, string_to_sign};
+use super::canonical::{
+    canonical_hashes, canonical_path, canonical_request, string_to_sign, write_string_to_sign,
+};
 use super::{AuthSource, MAX_SKEW_MS, SignedRequest, SigningKey, Verified, hide_secrets};
 use crate::dates::{format_iso_basic, format_iso8601, format_scope_date};
 use crate::error::{S3Error, S3ErrorCode};
@@ -125,8 +127,8 @@ impl SignedRequest {
     pub fn verify(&self, head: &RequestHead, key: &SigningKey) -> Result<Verified, S3Error> {
         let claimed = self.signature.ok_or_else(|| self.mismatch(head))?;
         let path = canonical_path(head);
-        for canonical in canonical_variants(head, self, &path) {
-            let expected = key.sign(&string_to_sign(self, &canonical));
+        for hash in canonical_hashes(head, self, &path) {
+            let expected = key.sign_pieces(|mac| write_string_to_sign(mac, self, &hash));
             // `Signature` compares in constant time.
             if expected == claimed {
                 return Ok(Verified {

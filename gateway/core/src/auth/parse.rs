@@ -164,7 +164,7 @@ pub(crate) fn parse_credential(
     }
     Ok((
         access_key.to_owned(),
-        Scope { date: date.to_owned(), region: region.to_owned(), service: service.to_owned() },
+        Scope { date: date.into(), region: region.into(), service: service.into() },
     ))
 }
 
@@ -186,7 +186,7 @@ fn parse_signed_headers(text: &str) -> Result<String, &'static str> {
 
 /// Returns the time from `x-amz-date`, or from `Date` if that header is missing, together with its
 /// original text.
-pub(super) fn header_time(head: &RequestHead) -> Result<(Timestamp, String), S3Error> {
+pub(super) fn header_time(head: &RequestHead) -> Result<(Timestamp, Cow<'_, str>), S3Error> {
     let invalid = || {
         S3Error::with_message(
             S3ErrorCode::AccessDenied,
@@ -198,7 +198,7 @@ pub(super) fn header_time(head: &RequestHead) -> Result<(Timestamp, String), S3E
         None => head.header("date")?.ok_or_else(invalid)?,
     };
     let at = parse_iso_basic(text.trim()).or_else(|| parse_http_date(&text)).ok_or_else(invalid)?;
-    Ok((at, text.trim().to_owned()))
+    Ok((at, text))
 }
 
 fn required_payload(head: &RequestHead) -> Result<PayloadMode, S3Error> {

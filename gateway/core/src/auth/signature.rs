@@ -4,8 +4,9 @@
 use std::fmt;
 use std::sync::Arc;
 
-use aws_lc_rs::digest::{SHA256, digest};
-use aws_lc_rs::hmac;
+use hmac::{Hmac, KeyInit, Mac};
+use sha2::Sha256;
+use smol_str::SmolStr;
 use subtle::ConstantTimeEq;
 use types::Timestamp;
 use zeroize::Zeroizing;
@@ -16,14 +17,14 @@ use super::SERVICE;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Scope {
     /// Date in the form `yyyymmdd`.
-    pub date: String,
-    pub region: String,
-    pub service: String,
+    pub date: SmolStr,
+    pub region: SmolStr,
+    pub service: SmolStr,
 }
 
 impl Scope {
-    pub fn s3(date: impl Into<String>, region: impl Into<String>) -> Self {
-        Self { date: date.into(), region: region.into(), service: SERVICE.to_owned() }
+    pub fn s3(date: impl Into<SmolStr>, region: impl Into<SmolStr>) -> Self {
+        Self { date: date.into(), region: region.into(), service: SERVICE.into() }
     }
 }
 
@@ -38,12 +39,12 @@ impl fmt::Display for Scope {
 pub struct SigningKey {
     bytes: Zeroizing<[u8; 32]>,
     /// State of the HMAC after it has processed the key, which all signatures share.
-    prepared: Arc<hmac::Key>,
+    prepared: Arc<Hmac<Sha256>>,
 }
 
 impl SigningKey {
     pub fn from_bytes(bytes: [u8; 32]) -> Self {
-        let prepared = Arc::new(hmac::Key::new(hmac::HMAC_SHA256, &bytes));
+        let prepared = Arc::new(keyed(&bytes));
         Self { bytes: Zeroizing::new(bytes), prepared }
     }
 
@@ -60,7 +61,14 @@ impl SigningKey {
     }
 
     pub(crate) fn sign(&self, text: &str) -> Signature {
-        Signature(*tag(&self.prepared, text.as_bytes()))
+        self.sign_pieces(|mac| mac.update(text.as_bytes()))
+    }
+
+    /// Signs the text that `write` passes to the HMAC.
+    pub(super) fn sign_pieces(&self, write: impl FnOnce(&mut Hmac<Sha256>)) -> Signature {
+        let mut mac = Hmac::clone(&self.prepared);
+        write(&mut mac);
+        Signature(mac.finalize().into_bytes().into())
     }
 }
 
@@ -118,23 +126,9 @@ pub struct Verified {
 }
 
 pub(crate) fn hmac_sha256(key: &[u8], text: &[u8]) -> Zeroizing<[u8; 32]> {
-    tag(&hmac::Key::new(hmac::HMAC_SHA256, key), text)
+    Zeroizing::new(keyed(key).chain_update(text).finalize().into_bytes().into())
 }
 
-fn tag(key: &hmac::Key, text: &[u8]) -> Zeroizing<[u8; 32]> {
-    let tag = hmac::sign(key, text);
-    let mut bytes = Zeroizing::new([0; 32]);
-    bytes.iter_mut().zip(tag.as_ref()).for_each(|(to, from)| *to = *from);
-    bytes
-}
-
-pub(crate) fn sha256_hex(bytes: &[u8]) -> String {
-    hash_to_hex(digest(&SHA256, bytes).as_ref())
-}
-
-/// Hex-encodes a hash. Unlike `hex::encode`, this does not append the digits one by one.
-pub(super) fn hash_to_hex(hash: &[u8]) -> String {
-    let mut text = vec![0; hash.len() * 2];
-    hex::encode_to_slice(hash, &mut text).expect("there are two digits for each byte");
-    String::from_utf8(text).expect("digits are ASCII")
+fn keyed(key: &[u8]) -> Hmac<Sha256> {
+    Hmac::new_from_slice(key).expect("HMAC accepts keys of any length")
 }

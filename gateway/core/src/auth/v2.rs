@@ -99,6 +99,7 @@ pub(super) fn parse_header(head: &RequestHead, components: &str) -> Result<Signe
             S3Error::invalid_argument(why, "Authorization", components)
         })?;
     let (at, text) = header_time(head)?;
+    let text = text.trim().to_owned();
     Ok(SignedV2 {
         access_key: access_key.to_owned(),
         signature: SignatureV2::parse(signature),

@@ -2,9 +2,11 @@
 
 mod token;
 
+use std::borrow::Cow;
+
 use types::{PartNumber, UploadId, VersionId};
 
-use crate::encoding::{Slash, percent_encode};
+use crate::encoding::{Slash, is_encoded_path, percent_encode};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::request::Query;
 
@@ -48,10 +50,12 @@ impl NameEncoding {
     /// assert_eq!(NameEncoding::Url.encode("a b+c/d"), "a%20b%2Bc/d");
     /// assert_eq!(NameEncoding::Plain.encode("a b+c/d"), "a b+c/d");
     /// ```
-    pub fn encode(self, name: &str) -> String {
+    pub fn encode(self, name: &str) -> Cow<'_, str> {
         match self {
-            Self::Plain => name.to_owned(),
-            Self::Url => percent_encode(name.as_bytes(), Slash::Kept),
+            Self::Url if !is_encoded_path(name) => {
+                percent_encode(name.as_bytes(), Slash::Kept).into()
+            }
+            Self::Plain | Self::Url => name.into(),
         }
     }
 }

@@ -17,7 +17,7 @@ use types::{BucketAddress, BucketName, BucketPath, InvalidName, ObjectKey, Versi
 pub use address::{AddressStyle, Addressing};
 pub use query::Query;
 
-use crate::encoding::{from_latin1, percent_decode};
+use crate::encoding::{from_latin1, percent_decode, percent_decode_borrowed};
 use crate::error::{S3Error, S3ErrorCode};
 
 /// S3 Control's path prefix and account ID header.
@@ -68,12 +68,12 @@ impl RequestTarget {
             None if path.is_empty() => (None, ""),
             None => {
                 let (bucket, key) = path.split_once('/').unwrap_or((path, ""));
-                (Some(bucket_address(&percent_decode(bucket)?)?), key)
+                (Some(bucket_address(&percent_decode_borrowed(bucket)?)?), key)
             }
         };
         let key = match raw_key {
             "" => None,
-            raw => Some(object_key(&percent_decode(raw)?)?),
+            raw => Some(object_key(&percent_decode_borrowed(raw)?)?),
         };
         Ok(Self {
             bucket,

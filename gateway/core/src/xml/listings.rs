@@ -1,12 +1,15 @@
 //! XML responses for list operations.
 
+use std::sync::Arc;
+
 use types::{
-    Checksum, ChecksumAlgorithm, ChecksumType, ETag, PartNumber, Timestamp, UploadId, VersionId,
+    Checksum, ChecksumAlgorithm, ChecksumType, ETag, ObjectKey, PartNumber, Timestamp, UploadId,
+    VersionId,
 };
 
 use super::results::write_etag;
 use super::{Owner, XmlOut, algorithm_name, checksum_type_name, write_checksum};
-use crate::dates::format_xml_time;
+use crate::dates::xml_time;
 use crate::listing::{
     ListMultipartUploads, ListObjectVersions, ListObjects, ListObjectsV2, ListParts, ListScope,
     NameEncoding,
@@ -14,7 +17,10 @@ use crate::listing::{
 
 /// Writes the storage class, which every entry contains. `None` means the default class.
 fn write_storage_class(out: &mut XmlOut, class: Option<&str>) {
-    out.text("StorageClass", class.unwrap_or("STANDARD"));
+    match class {
+        Some(class) => out.text("StorageClass", class),
+        None => out.plain("StorageClass", "STANDARD"),
+    }
 }
 
 #[derive(Debug, Clone)]
@@ -40,7 +46,7 @@ impl ListBucketsResult {
                 for bucket in &self.buckets {
                     out.element("Bucket", |out| {
                         out.text("Name", &bucket.name);
-                        out.text("CreationDate", &format_xml_time(bucket.created_at));
+                        out.plain("CreationDate", xml_time(bucket.created_at).as_str());
                         out.text_if("BucketRegion", bucket.region.as_deref());
                     });
                 }
@@ -53,11 +59,11 @@ impl ListBucketsResult {
 
 #[derive(Debug, Clone)]
 pub struct ListedObject {
-    pub key: String,
+    pub key: ObjectKey,
     pub last_modified: Timestamp,
     pub etag: ETag,
     pub size: u64,
-    pub owner: Option<Owner>,
+    pub owner: Option<Arc<Owner>>,
     pub checksum: Option<(ChecksumAlgorithm, ChecksumType)>,
     pub storage_class: Option<String>,
 }
@@ -65,25 +71,22 @@ pub struct ListedObject {
 fn write_objects(out: &mut XmlOut, objects: &[ListedObject], encoding: NameEncoding) {
     /// Typical length of an entry without its key and its owner, in bytes.
     const ENTRY_BYTES: usize = 300;
-    out.reserve(objects.iter().map(|object| ENTRY_BYTES + object.key.len()).sum());
+    out.reserve(objects.iter().map(|object| ENTRY_BYTES + object.key.as_bytes().len()).sum());
     objects.iter().for_each(|object| object.write(out, encoding));
 }
 
 impl ListedObject {
     fn write(&self, out: &mut XmlOut, encoding: NameEncoding) {
         out.element("Contents", |out| {
-            out.text("Key", &encoding.encode(&self.key));
+            out.text("Key", &encoding.encode(self.key.as_str()));
             self.write_attributes(out);
         });
     }
 
     fn write_attributes(&self, out: &mut XmlOut) {
-        out.text("LastModified", &format_xml_time(self.last_modified));
+        out.plain("LastModified", xml_time(self.last_modified).as_str());
         write_etag(out, &self.etag);
-        if let Some((algorithm, kind)) = self.checksum {
-            out.text("ChecksumAlgorithm", algorithm_name(algorithm));
-            out.text("ChecksumType", checksum_type_name(kind));
-        }
+        write_algorithm(out, self.checksum);
         out.value("Size", self.size);
         if let Some(owner) = &self.owner {
             owner.write(out, "Owner");
@@ -145,7 +148,7 @@ pub struct ListObjectsResult<'a> {
 impl ListObjectsResult<'_> {
     pub fn to_xml(&self) -> String {
         let scope = &self.request.scope;
-        let encode = |name: &str| scope.encoding.encode(name);
+        let encode = |name| scope.encoding.encode(name);
         XmlOut::with_root("ListBucketResult", |out| {
             out.text("Name", self.bucket);
             // Only this operation leaves the prefix unencoded, even with `encoding-type=url`.
@@ -214,7 +217,7 @@ pub enum VersionKind {
 
 #[derive(Debug, Clone)]
 pub struct ListedMarker {
-    pub key: String,
+    pub key: ObjectKey,
     pub last_modified: Timestamp,
     pub owner: Owner,
 }
@@ -226,13 +229,13 @@ impl ListedVersion {
             VersionKind::DeleteMarker(marker) => ("DeleteMarker", &marker.key),
         };
         out.element(element, |out| {
-            out.text("Key", &encoding.encode(key));
+            out.text("Key", &encoding.encode(key.as_str()));
             out.value("VersionId", self.version_id);
             out.value("IsLatest", self.is_latest);
             match &self.kind {
                 VersionKind::Object(object) => object.write_attributes(out),
                 VersionKind::DeleteMarker(marker) => {
-                    out.text("LastModified", &format_xml_time(marker.last_modified));
+                    out.plain("LastModified", xml_time(marker.last_modified).as_str());
                     marker.owner.write(out, "Owner");
                 }
             }
@@ -253,7 +256,7 @@ pub struct ListObjectVersionsResult<'a> {
 impl ListObjectVersionsResult<'_> {
     pub fn to_xml(&self) -> String {
         let scope = &self.request.scope;
-        let encode = |name: &str| scope.encoding.encode(name);
+        let encode = |name| scope.encoding.encode(name);
         XmlOut::with_root("ListVersionsResult", |out| {
             out.text("Name", self.bucket);
             out.text("Prefix", &encode(&scope.prefix));
@@ -295,7 +298,7 @@ impl ListedUpload {
             self.initiator.write(out, "Initiator");
             self.owner.write(out, "Owner");
             write_storage_class(out, self.storage_class.as_deref());
-            out.text("Initiated", &format_xml_time(self.initiated_at));
+            out.plain("Initiated", xml_time(self.initiated_at).as_str());
             write_algorithm(out, self.checksum);
         });
     }
@@ -303,8 +306,8 @@ impl ListedUpload {
 
 fn write_algorithm(out: &mut XmlOut, checksum: Option<(ChecksumAlgorithm, ChecksumType)>) {
     if let Some((algorithm, kind)) = checksum {
-        out.text("ChecksumAlgorithm", algorithm_name(algorithm));
-        out.text("ChecksumType", checksum_type_name(kind));
+        out.plain("ChecksumAlgorithm", algorithm_name(algorithm));
+        out.plain("ChecksumType", checksum_type_name(kind));
     }
 }
 
@@ -321,7 +324,7 @@ pub struct ListMultipartUploadsResult<'a> {
 impl ListMultipartUploadsResult<'_> {
     pub fn to_xml(&self) -> String {
         let scope = &self.request.scope;
-        let encode = |name: &str| scope.encoding.encode(name);
+        let encode = |name| scope.encoding.encode(name);
         let id_text = |id: Option<UploadId>| id.map(|id| id.to_string()).unwrap_or_default();
         XmlOut::with_root("ListMultipartUploadsResult", |out| {
             out.text("Bucket", self.bucket);
@@ -384,7 +387,7 @@ impl ListPartsResult<'_> {
             for part in &self.parts {
                 out.element("Part", |out| {
                     out.value("PartNumber", part.number);
-                    out.text("LastModified", &format_xml_time(part.last_modified));
+                    out.plain("LastModified", xml_time(part.last_modified).as_str());
                     write_etag(out, &part.etag);
                     out.value("Size", part.size);
                     write_checksum(out, part.checksum.as_ref());
@@ -403,7 +406,7 @@ mod tests {
     fn object(key: &str) -> ListedObject {
         let etag = ETag::whole(Md5([0; 16]));
         ListedObject {
-            key: key.into(),
+            key: ObjectKey::parse(key).expect("a valid key"),
             last_modified: Timestamp(0),
             etag,
             size: 3,

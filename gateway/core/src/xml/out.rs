@@ -69,6 +69,15 @@ impl XmlOut {
         self.close(name);
     }
 
+    /// Writes text that the server has chosen and that needs no escaping, such as a time.
+    #[inline]
+    pub(super) fn plain(&mut self, name: &str, text: &str) {
+        debug_assert!(text.bytes().all(|byte| IS_PLAIN[usize::from(byte)]), "{text}");
+        self.open(name);
+        self.0.push_str(text);
+        self.close(name);
+    }
+
     /// Writes an element whose text has at most `max` bytes after escaping. Longer text is
     /// truncated.
     pub fn text_within(&mut self, name: &str, text: &str, max: usize) {

@@ -244,7 +244,7 @@ pub(super) fn list_keys(
                 etag: object.info.etag,
                 last_modified: AT,
                 storage_class: None,
-                owner: user(),
+                owner: user().into(),
                 checksum: None,
             }),
         });

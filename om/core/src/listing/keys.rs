@@ -1,8 +1,10 @@
 //! Lists a bucket's current objects.
 
-use om_types::ListStart;
+use std::sync::Arc;
+
+use om_types::{ListStart, UserId};
 use tables::{ReadTables, StorageFault, Visit};
-use types::{BucketId, ObjectKey};
+use types::{BucketId, ChecksumAlgorithm, ChecksumType, ETag, ObjectKey, Timestamp};
 
 use super::{common_prefix, prefix_of_marker};
 use crate::rows::{KeyHead, KeyRow, malformed, prefix_end};
@@ -11,8 +13,54 @@ use crate::{namespace, paths};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ListEntry {
-    Key(ObjectKey, KeyHead),
+    Key(ObjectKey, ListedObject),
     CommonPrefix(String),
+}
+
+/// The properties of an object that a listing shows.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ListedObject {
+    pub size: u64,
+    pub etag: ETag,
+    pub modified: Timestamp,
+    pub owner: Arc<UserId>,
+    /// `None` means `STANDARD`.
+    pub storage_class: Option<String>,
+    pub checksum: Option<(ChecksumAlgorithm, ChecksumType)>,
+}
+
+impl ListedObject {
+    /// Reads an encoded [`KeyRow`]. Shares the owner with the previous object if they are equal.
+    fn from_row(value: &[u8], previous: Option<&ListEntry>) -> Result<Self, StorageFault> {
+        let head = KeyRow::decode_listed(value)?;
+        let owner = match previous {
+            Some(ListEntry::Key(_, Self { owner, .. })) if owner.0 == head.owner => {
+                Arc::clone(owner)
+            }
+            _ => Arc::new(UserId(head.owner.to_owned())),
+        };
+        Ok(Self {
+            size: head.size,
+            etag: head.etag,
+            modified: head.modified,
+            owner,
+            storage_class: head.storage_class.map(str::to_owned),
+            checksum: head.checksum.map(|whole| (whole.checksum.algorithm(), whole.kind)),
+        })
+    }
+}
+
+impl From<KeyHead> for ListedObject {
+    fn from(head: KeyHead) -> Self {
+        Self {
+            size: head.size,
+            etag: head.etag,
+            modified: head.modified,
+            owner: Arc::new(head.owner),
+            storage_class: head.storage_class,
+            checksum: head.checksum.map(|whole| (whole.checksum.algorithm(), whole.kind)),
+        }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -56,7 +104,7 @@ pub fn list_directory(
             false => namespace::current_head(tables, bucket, &directory)?,
         };
         Ok(match head {
-            Some(head) => ListEntry::Key(directory, head),
+            Some(head) => ListEntry::Key(directory, head.into()),
             None => ListEntry::CommonPrefix(common.to_owned()),
         })
     };
@@ -89,7 +137,8 @@ fn list(
             page.entries.push(fold(common, key, value)?);
             return Ok(prefix_end(common.as_bytes()).map_or(Visit::Stop, Visit::SeekTo));
         }
-        page.entries.push(ListEntry::Key(parse(key)?, KeyRow::decode_head(value)?));
+        let object = ListedObject::from_row(value, page.entries.last())?;
+        page.entries.push(ListEntry::Key(parse(key)?, object));
         Ok(Visit::Next)
     })?;
     page.seeks = seeks;
@@ -120,7 +169,12 @@ fn first_position(prefix: &str, delimiter: Option<&str>, start: &ListStart) -> O
 
 #[cfg(test)]
 mod tests {
+    use om_types::ObjectChecksum;
+    use tables::WriteTables;
+    use types::Checksum;
+
     use super::*;
+    use crate::rows::key_key;
     use crate::testing::{Namespace, key};
 
     fn bucket_of(keys: &[&str]) -> (Namespace, BucketId) {
@@ -243,6 +297,28 @@ mod tests {
         assert_eq!(shown(&page), ["[0/]", "[1/]", "[2/]", "[3/]", "[4/]"]);
         assert_eq!(page.seeks, 6);
         assert_eq!(om.tables.seeks() - before, page.seeks);
+    }
+
+    #[test]
+    fn reading_rows_in_place_shows_the_same_as_decoding_them() {
+        let (mut om, bucket) = bucket_of(&["a", "b", "c", "d"]);
+        let mut expected = Vec::new();
+        for (name, owner) in [("a", "ada"), ("b", "ada"), ("c", "bob"), ("d", "ada")] {
+            let row = namespace::current(&om.tables, bucket, &key(name)).expect("memory");
+            let mut row = row.expect("the key was written");
+            row.head.owner = UserId(owner.to_owned());
+            if name == "b" {
+                let checksum = Checksum::new(ChecksumAlgorithm::Sha256, &[7; 32]).expect("valid");
+                let kind = ChecksumType::Composite;
+                row.head.checksum = Some(ObjectChecksum { checksum, kind });
+                row.head.storage_class = Some("COLD".to_owned());
+                row.head.noncurrent = Some(Timestamp(5));
+            }
+            om.tables.put(KEYS, &key_key(bucket, &key(name)), tables::encode(&row));
+            expected.push(ListEntry::Key(key(name), row.head.into()));
+        }
+        let page = list_keys(&om.tables, bucket, "", None, &ListStart::Beginning, 100);
+        assert_eq!(page.expect("memory").entries, expected);
     }
 
     #[test]

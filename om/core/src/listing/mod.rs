@@ -9,7 +9,7 @@ mod uploads;
 mod versions;
 mod volumes;
 
-pub use keys::{KeyPage, ListEntry, list_directory, list_keys};
+pub use keys::{KeyPage, ListEntry, ListedObject, list_directory, list_keys};
 pub use om_types::{ListStart, VersionStart};
 pub use uploads::{ListedUpload, PartPage, UploadMarker, UploadPage, list_parts, list_uploads};
 pub use versions::{VersionEntry, VersionPage, list_versions};

@@ -128,6 +128,31 @@ impl KeyHead {
     }
 }
 
+/// The fields of a [`KeyHead`] that a listing shows, borrowed from the encoded row. They have the
+/// same numbers as in [`KeyHead`].
+#[derive(Decode)]
+pub(crate) struct ListedHead<'b> {
+    // Decoding these three fields is faster than skipping them.
+    #[n(0)]
+    _object: ObjectId,
+    #[n(1)]
+    _sequence: Sequence,
+    #[n(2)]
+    _version: VersionId,
+    #[n(3)]
+    pub(crate) size: u64,
+    #[n(4)]
+    pub(crate) etag: ETag,
+    #[n(5)]
+    pub(crate) modified: Timestamp,
+    #[b(6)]
+    pub(crate) owner: &'b str,
+    #[b(7)]
+    pub(crate) storage_class: Option<&'b str>,
+    #[n(8)]
+    pub(crate) checksum: Option<ObjectChecksum>,
+}
+
 /// Metadata needed only to read the object.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct KeyBody {
@@ -208,6 +233,13 @@ impl KeyRow {
     pub(crate) fn decode_head(value: &[u8]) -> Result<KeyHead, StorageFault> {
         let mut decoder = Decoder::new(value);
         Self::decode_head_at(&mut decoder).map_err(|error| malformed(KEYS, &error.to_string()))
+    }
+
+    /// Reads the fields that a listing shows, without copying their text.
+    pub(crate) fn decode_listed(value: &[u8]) -> Result<ListedHead<'_>, StorageFault> {
+        let mut decoder = Decoder::new(value);
+        let head = decoder.array().and_then(|_| decoder.decode());
+        head.map_err(|error| malformed(KEYS, &error.to_string()))
     }
 
     /// Decodes the object id and skips everything else.

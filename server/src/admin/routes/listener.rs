@@ -126,10 +126,10 @@ impl AdminListener {
         let parameters = if is_ours(&path) { parameters(request.uri()) } else { Vec::new() };
         let agent = request.headers().get(header::USER_AGENT).and_then(|value| value.to_str().ok());
         let mut record = AuditRecord {
-            time: gateway_core::dates::format_iso8601(self.admin.clock.now()),
+            time: self.admin.clock.now(),
             request_id: request_id.clone(),
-            remote: peer.address.to_string(),
-            method: request.method().as_str().to_owned(),
+            remote: peer.address.to_string().into(),
+            method: request.method().as_str().into(),
             operation: iam_action(&path, &parameters)
                 .or_else(|| operation(request.method(), &path).map(Into::into)),
             user_agent: agent.map(str::to_owned),
@@ -163,9 +163,9 @@ impl AdminListener {
         }
         if let Some(operations) = self.admin.operations.as_ref().filter(|_| !is_probe) {
             if let Some(Signer { by, user }) = trace.signer.get() {
-                record.user = Some(user.0.clone());
+                record.user = Some(user.0.as_str().into());
                 record.access_key = match by {
-                    Requester::Signed { access_key, .. } => Some(access_key.0.clone()),
+                    Requester::Signed { access_key, .. } => Some(access_key.0.as_str().into()),
                     Requester::Anonymous { .. }
                     | Requester::System
                     | Requester::LogDelivery { .. } => None,
